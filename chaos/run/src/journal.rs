@@ -1,4 +1,5 @@
-//! The course of a run as structured events. Reports are made of these, and never of the wording of the trace.
+//! The history of a run as structured events. Reports are built from these, and never from the wording of the
+//! trace.
 
 use std::{sync::Arc, time::Duration};
 
@@ -14,7 +15,7 @@ use crate::{plan::Api, workloads::group::Told};
 /// An event of a run.
 #[derive(Clone, Debug)]
 pub struct Entry {
-    /// When, in the run's time.
+    /// The simulated time of the event.
     pub at: Duration,
     /// The node or client, or `plan`.
     pub node: String,
@@ -26,7 +27,8 @@ pub struct Entry {
 #[derive(Clone, Debug)]
 #[allow(missing_docs)]
 pub enum Fact {
-    /// It sent a segment, which begins a `request` or not. `takes` is `None` if the segment could not travel.
+    /// It sent a TCP segment, which may begin a `request`. `takes` is `None` if the segment could not be
+    /// delivered.
     Sent { to: String, bytes: usize, takes: Option<Duration>, request: Option<Api> },
     /// It wrote to a file.
     Wrote { path: Arc<str>, at: u64, bytes: Bytes },
@@ -38,7 +40,7 @@ pub enum Fact {
     Renamed { from: String, to: String },
     /// It removed a file or directory.
     Removed(String),
-    /// A crash took a segment's data from this byte on, or its name.
+    /// A crash lost a log segment's data from byte `from` on, or, with `None`, its directory entry.
     Lost { path: String, from: Option<u64> },
     /// A fault damaged this file.
     Damaged(String),
@@ -52,42 +54,42 @@ pub enum Fact {
     Refused(String),
     /// It went down.
     Crashed(Crash),
-    /// It was suspended (`true`), or goes on.
+    /// It was paused (`true`) or resumed (`false`).
     Held(bool),
     /// It logged a warning or an error.
     Logged { is_error: bool, text: String },
     /// It logged a line at the level INFO.
     Informed(String),
-    /// A fault took effect on it, in words.
+    /// A fault took effect on it, as the text describes.
     Struck(String),
-    /// A fault of the plan found its target, found none, or was weakened, in words.
+    /// A fault of the plan found its target, found none, or was weakened, as the text describes.
     Deviated(String),
     /// The restart of all nodes that ends each run begins.
     FinalRestart,
     /// The link from it to another host was blocked (`true`), or works again.
     Blocked { to: String, is_blocked: bool },
-    /// One of its state machines has decided something, perhaps because of another broker.
+    /// One of its state machines made a decision. `peer` is the other broker that caused it, if any.
     Decision { subject: Subject, effect: Effect, peer: Option<i32>, words: String },
     /// It has sent a request to a broker.
     Requested { to: String, request: Arc<Request> },
     /// It has responded to a request.
     Responded { to: String, request: Arc<Request>, response: Box<Response> },
-    /// One of its replicas has changed. That is seen before the node sends anything, or else within 10 ms. The node has
-    /// `replayed` the metadata below that offset.
+    /// One of its replicas has changed. The change is sampled before the node sends anything, or else within
+    /// 10 ms. The node has replayed the metadata below the offset `replayed`.
     Replica { state: Box<ReplicaState>, replayed: i64 },
-    /// Its view of the quorum has changed. That is seen as a replica's change is.
+    /// Its view of the quorum has changed. This is sampled in the same way as `Replica`.
     Quorum(QuorumState),
-    /// The committed metadata of a partition has changed. That is seen within 10 ms.
+    /// The committed metadata of a partition has changed. This is sampled within 10 ms.
     Placed { partition: String, image: Box<PartitionImage> },
-    /// A step of a scenario's client or process, in words.
+    /// A description of a step of a scenario's client or process.
     Noted(String),
     /// A sink's target has stored the records with these names.
     Stored(Vec<String>),
-    /// A sink's target has told a task that it has a partition's records below this offset.
+    /// A sink's target has reported to a task that it has a partition's records below this offset.
     Resumed { partition: String, offset: i64 },
-    /// A scenario's client has got the acknowledgement of a record.
+    /// A scenario's client has received the acknowledgement of a record.
     Acknowledged { partition: String, offset: i64 },
-    /// A scenario's checker knows the cause of a violation. Each step has its time, its host and its words.
+    /// A scenario's checker knows the cause of a violation. Each step has a time, a host and a description.
     Explained { violation: String, finding: String, steps: Vec<(Duration, String, String)> },
     /// A member of the group did or learned something.
     Member(Told),
@@ -104,7 +106,7 @@ pub struct QuorumState {
     pub leader: Option<i32>,
     /// Whether the node is the active controller.
     pub is_controller: bool,
-    /// The voters by its log.
+    /// The voters according to the node's log.
     pub voters: Vec<i32>,
     /// The offset below which it has replayed the metadata.
     pub replayed: i64,

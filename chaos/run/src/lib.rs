@@ -1,8 +1,9 @@
-//! Carries a plan out, and judges what clients saw. Users take these items from `ottla-chaos`.
+//! Executes a plan and checks what its clients observed. Users import these items from `ottla-chaos`.
 //!
 //! The broker's generic code is compiled here, and a run spends its time here.
 //!
-//! Each layer uses only those before it: `common`, `workloads`, `excuses`, `cluster`, `checks`, `faults`, `run`.
+//! Each layer uses only those before it: `common`, `workloads`, `excuses`, `cluster`, `checks`, `faults`,
+//! `run`.
 
 // The proof that a client's future is `Send` reaches through its login into the HTTP library.
 #![recursion_limit = "256"]

@@ -20,29 +20,34 @@ use tracing_subscriber::{
     prelude::*,
 };
 
-/// The logger of every run of a plan. A verdict depends on it, so it does not give way to the logger of the process.
+/// The logger for every run of a plan. The verdict depends on log lines, so a run uses it even if the process
+/// has another logger.
 pub(crate) static LOGGER: LazyLock<Dispatch> = LazyLock::new(|| {
     let reported = Reporter.with_filter(Targets::new().with_target("ottla", LevelFilter::DEBUG));
     let logger = tracing_subscriber::registry().with(reported);
     let printed = layer().with_ansi(io::stderr().is_terminal()).with_writer(io::stderr);
-    // A layer of `None` would take all spans, and madsim enters one at each poll: that is a third of a run's time.
+    // A `None` layer would enable all spans. madsim enters one at each poll, which would cost a third of a
+    // run's time.
     match std::env::var("RUST_LOG").ok().and_then(|levels| levels.parse::<Targets>().ok()) {
         Some(asked) => logger.with(printed.with_filter(asked)).into(),
         None => logger.into(),
     }
 });
 
-/// Puts the warnings and errors of brokers into the traces of all simulations, and prints what `RUST_LOG` asks for. A process that
-/// has a logger keeps it. The run of a plan needs no such call.
+/// Installs a global logger that adds the brokers' warnings and errors to the traces of all simulations, and
+/// prints what `RUST_LOG` selects.
+///
+/// Does nothing if the process already has a logger. Running a plan does not require this call.
 pub fn install() {
     let _ = tracing::dispatcher::set_global_default(LOGGER.clone());
 }
 
-/// Begins the text of a reported line of the level INFO.
+/// The prefix that marks the text of a reported INFO line.
 pub(crate) const INFO: &str = "INFO ";
 
 thread_local! {
-    /// Whether lines of the level INFO are reported with their text. Only the thread of a run with a journal pays for that.
+    /// Whether INFO lines are reported with their text. Formatting is slow, so only a run with a journal sets
+    /// this.
     pub(crate) static REPORTS_INFO: Cell<bool> = const { Cell::new(false) };
     /// The id of the line that is being reported: the `name:` of its statement.
     pub(crate) static LINE_ID: Cell<&'static str> = const { Cell::new("") };

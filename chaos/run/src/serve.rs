@@ -1,5 +1,5 @@
-//! The broker in the simulated environment. Generic code is compiled where its types are chosen: that is in this crate,
-//! and not in every test of it again.
+//! Entry points to the broker in the simulated environment. Generic code is compiled where its types are
+//! chosen, so these wrappers compile it once in this crate instead of in every test.
 
 use std::{future::Future, pin::Pin};
 
@@ -12,13 +12,13 @@ use ottla_broker::{Broker, Running, StartError};
 use ottla_core::config::BrokerConfig;
 use ottla_sim::SimEnv;
 
-/// Serves until its node goes down.
+/// Runs a broker until its node goes down.
 ///
 /// # Panics
 /// The broker does not start.
 pub fn serve(env: SimEnv, config: BrokerConfig) -> Pin<Box<dyn Future<Output = ()> + Send>> {
     Box::pin(async {
-        let _running = Broker::start(env, config).await.expect("it starts");
+        let _running = Broker::start(env, config).await.expect("the broker starts");
         std::future::pending::<()>().await;
     })
 }

@@ -1,4 +1,4 @@
-//! The nodes that serve at one moment.
+//! A snapshot of the state of the running nodes.
 
 use ottla_broker::{
     Running,
@@ -6,16 +6,16 @@ use ottla_broker::{
 };
 use ottla_sim::SimEnv;
 
-/// A node that is up: its number, its incarnation, and what it runs.
+/// A running node: its number, its incarnation, and its broker.
 pub(crate) type Up<'a> = (usize, u64, &'a Running<SimEnv>);
 
-/// A replica in one look, with its node.
+/// The state of a replica in a snapshot, with the node that hosts it.
 pub(crate) type Replica<'a> = (&'a Up<'a>, ReplicaState);
 
-/// The nodes that serve at one moment.
+/// A snapshot of the running nodes, with their views of the quorum and their replicas.
 pub(crate) struct Look<'a> {
     pub(crate) up: &'a [Up<'a>],
-    /// One for each of them.
+    /// The quorum view of each node, in the order of `up`.
     pub(crate) views: Vec<QuorumView>,
     pub(crate) replicas: Vec<Replica<'a>>,
 }

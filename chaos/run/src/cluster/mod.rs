@@ -39,12 +39,12 @@ use crate::{
 /// Whether a node belongs to the cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Membership {
-    /// It does, in the roles that the plan gives it.
+    /// The node is a member, in the roles that the plan gives it.
     #[default]
     Member,
-    /// It does, but the operator is adding or removing its vote. It starts without auto-join.
+    /// The node is a member, but the operator is adding or removing its vote. It starts without auto-join.
     ChangingVote,
-    /// It has not been added yet, or is stopped for its removal. Nothing starts it.
+    /// The node has not been added yet, or is stopped for its removal. Nothing starts it.
     Absent,
 }
 
@@ -52,30 +52,31 @@ pub(crate) enum Membership {
 #[derive(Default)]
 pub(crate) struct Process {
     pub(crate) membership: Membership,
-    /// The mistake in the settings of its next start.
+    /// The wrong voters that the node is configured with at its next start.
     pub(crate) wrong_voters: Option<WrongVoters>,
     /// The broker, while it serves.
     pub(crate) served: Arc<Mutex<Option<Running<SimEnv>>>>,
     /// Cancelled to stop the node before it serves.
     pub(crate) starting: CancellationToken,
-    /// Its start was refused, so the process ends.
+    /// Set when the broker has refused to start or has lost its metadata log, so the process must be
+    /// restarted.
     pub(crate) refused: Arc<AtomicBool>,
-    /// When its disk failed its metadata log, which ends the process too.
+    /// When the node was first seen to have lost its metadata log to a disk failure, which ends the process.
     pub(crate) ended: Option<Duration>,
-    /// How often it was started.
+    /// How many times the node was started.
     pub(crate) incarnation: u64,
-    /// How many faults hold it down.
+    /// How many faults currently keep the node down.
     pub(crate) downs: u32,
 }
 
 pub(crate) struct Cluster<'a> {
     world: &'a World,
     plan: &'a Spec,
-    /// By node id. The first is unused.
+    /// The processes, indexed by node id. Index 0 is unused.
     pub(crate) nodes: Vec<Process>,
     pub(crate) outages: Outages,
     pub(crate) recorder: Recorder,
-    /// The counts of the coordinators that have ended.
+    /// The summed statistics of the group coordinators that have stopped.
     pub(crate) groups: GroupStats,
 }
 
@@ -99,11 +100,12 @@ impl<'a> Cluster<'a> {
         self.nodes.iter().any(|node| node.membership == Membership::ChangingVote)
     }
 
-    /// Boots the first members.
+    /// Boots the initial members.
     pub(crate) async fn form(&mut self) {
         if let Some(node) = self.plan.added_node() {
             self.nodes[node].membership = Membership::Absent;
-            // The world knows a machine from its first boot on, and faults may strike this one before it is added.
+            // The world only knows a machine after its first boot, and faults may hit this node before it is
+            // added.
             self.world.boot(&name(node));
             self.world.crash(&name(node), Crash::Process).await;
         }
@@ -133,9 +135,9 @@ impl<'a> Cluster<'a> {
         self.nodes[node].refused = Arc::default();
         let refused = self.nodes[node].refused.clone();
         self.nodes[node].starting = CancellationToken::new();
-        let (told, recorder) = (self.nodes[node].starting.clone(), self.recorder.clone());
+        let (starting, recorder) = (self.nodes[node].starting.clone(), self.recorder.clone());
         self.world.spawn(&name(node), async move {
-            match Broker::start_unless(env.clone(), config, &told).await {
+            match Broker::start_unless(env.clone(), config, &starting).await {
                 Ok(Some(running)) => {
                     env.trace(format_args!("serves on {:?}", running.addresses));
                     recorder.record(env.world().elapsed(), &name(node), || Fact::Serves);
@@ -154,7 +156,8 @@ impl<'a> Cluster<'a> {
         });
     }
 
-    /// A node is told to stop; it is gone when its process ends.
+    /// Begins a graceful shutdown of a node, or cancels its start. The node counts as up until its process
+    /// ends.
     pub(crate) fn stop(&mut self, node: usize) {
         let Some(running) = self.nodes[node].served.lock().take() else {
             return self.nodes[node].starting.cancel();
@@ -163,7 +166,7 @@ impl<'a> Cluster<'a> {
         self.world.spawn(&name(node), running.stop());
     }
 
-    /// How those that are up see the quorum.
+    /// Returns the quorum view of each running node.
     pub(crate) fn quorum(&self) -> Vec<(usize, QuorumView)> {
         let view = |node: usize| Some((node, self.nodes[node].served.lock().as_ref()?.quorum()));
         (1..=self.plan.nodes).filter_map(view).collect()
@@ -188,13 +191,14 @@ impl<'a> Cluster<'a> {
         *count = if is_blocked { *count + 1 } else { count.saturating_sub(1) };
     }
 
-    /// The newest metadata that a node which is up has of a partition of the producers.
+    /// Returns the metadata of a partition of the history topic, from the running node with the newest
+    /// metadata.
     pub(crate) fn partition(&self, index: i32) -> Option<PartitionImage> {
         let (_, newest) = self.quorum().into_iter().max_by_key(|(_, view)| view.replayed)?;
         newest.image.topic(TOPIC)?.partitions.get(index as usize).cloned()
     }
 
-    /// Returns the node that an aimed fault hits now, by the newest metadata of the nodes that are up.
+    /// Returns the node that has the role `who` now, according to the newest metadata of the running nodes.
     pub(crate) fn find(&self, who: Who) -> Option<usize> {
         let views = self.quorum();
         let newest = views.iter().map(|(_, view)| view).max_by_key(|view| view.replayed)?;
@@ -234,7 +238,7 @@ impl<'a> Cluster<'a> {
             || self.outages.is_blocked(&name(from), &name(to))
     }
 
-    /// Adds a fact of this moment to the journal.
+    /// Adds a fact to the journal, with the current time.
     pub(crate) fn record(&self, node: &str, fact: Fact) {
         self.recorder.record(self.world.elapsed(), node, || fact);
     }

@@ -1,4 +1,4 @@
-//! The faults of links and processes that are in force.
+//! The active faults of links and processes.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -7,17 +7,17 @@ use std::{
 
 use ottla_core::types::LeaderEpoch;
 
-/// A node that is asked for its vote by two halves of the others.
+/// A `SplitVote` fault in progress: two halves of the other nodes compete for the vote of the node `asked`.
 pub(crate) struct Split {
     pub(crate) asked: usize,
-    /// The epoch in which it led.
+    /// The epoch in which `asked` was the leader.
     pub(crate) epoch: LeaderEpoch,
     pub(crate) halves: [Vec<usize>; 2],
     pub(crate) for_ms: u64,
     pub(crate) until: Duration,
 }
 
-/// The faults of links and processes that are in force.
+/// The active faults of links and processes.
 #[derive(Default)]
 pub(crate) struct Outages {
     /// How many faults block each link.
@@ -26,22 +26,23 @@ pub(crate) struct Outages {
     pub(crate) member_downs: Vec<u32>,
     /// Nodes that are paused, once for each pause.
     pub(crate) held: Vec<usize>,
-    /// The last process of each node that was paused. One that boots during the pause is not affected.
+    /// The incarnation that was last paused on each node. A process that boots during the pause is not
+    /// affected.
     pub(crate) held_incarnations: BTreeMap<usize, u64>,
-    /// Nodes whose disks or links a scenario has slowed down. It has its own deadlines for them.
+    /// Nodes whose disks or links a scenario has slowed down. The scenario has its own deadlines for them.
     pub(crate) slow: BTreeSet<usize>,
-    /// Nodes of which a copy was started.
+    /// Nodes that have a clone running beside them, started from a copy of their disks.
     pub(crate) copied: BTreeSet<usize>,
     pub(crate) split: Option<Split>,
     /// Until when each node's syncs hang. Healing does not complete those that have begun, but a crash abandons them.
     slow_syncs_end: BTreeMap<usize, Duration>,
     /// When the last `FrozenDisk` fault ends.
     pub(crate) freezes_end: Duration,
-    /// The hosts whose messages or tasks aimed faults may hold up, drop or repeat.
+    /// The hosts whose messages or tasks aimed faults may delay, drop or duplicate.
     pub(crate) hindered: BTreeSet<String>,
     /// All faults are over.
     pub(crate) has_healed: bool,
-    /// The restart of all nodes that ends a run has begun, after a time in which every partition had a leader.
+    /// The final restart of all nodes has begun, and every partition had a leader before it.
     pub(crate) is_final_restart: bool,
 }
 
@@ -63,7 +64,7 @@ impl Outages {
         self.slow_syncs_end.entry(node).and_modify(|end| *end = now.min(*end));
     }
 
-    /// When the last sync that a fault has delayed ends.
+    /// When the last delayed sync completes.
     pub(crate) fn slow_syncs_end(&self) -> Duration {
         self.slow_syncs_end.values().copied().max().unwrap_or_default()
     }

@@ -1,4 +1,4 @@
-//! The course of a run, seen from outside, for a report.
+//! Records the events of a run for its report.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -16,20 +16,21 @@ use crate::{
 /// The observations of a run.
 #[derive(Clone, Debug, Default)]
 pub struct Observed {
-    /// The faults that have begun, with their times and the nodes that they have found.
+    /// The faults that have begun, with their start times and the nodes that they resolved to.
     pub faults: Vec<(Duration, Fault)>,
-    /// Everything that happened, by time.
+    /// All events, in time order.
     pub journal: Vec<Entry>,
 }
 
-/// Where a run puts what is observed, if it is observed. That outlives a panic.
+/// Collects the observations of a run, if recording is on. The recording is shared, so it survives a panic of
+/// the run.
 #[derive(Clone, Default)]
 pub(crate) struct Recorder(Option<Arc<Mutex<Recording>>>);
 
 #[derive(Default)]
 struct Recording {
     observed: Observed,
-    /// What the journal has last said of each running broker.
+    /// The last journaled state of each running broker.
     sampled: BTreeMap<usize, Sample>,
     has_stopped: bool,
 }
@@ -67,7 +68,7 @@ impl Recorder {
         });
     }
 
-    /// Notes that a fault begins. One that has yet to find its node is noted when it has.
+    /// Records that a fault begins. An aimed fault is recorded later, once its target node is known.
     pub(crate) fn begin_fault(&self, at: Duration, fault: Fault) {
         if !matches!(fault, Fault::At { .. } | Fault::AtStep { .. } | Fault::AtEvent { .. }) {
             self.with(|recording| recording.observed.faults.push((at, fault)));

@@ -1,4 +1,4 @@
-//! What a fault does at one moment.
+//! The individual actions that faults consist of.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ pub(crate) struct ClientLinks {
     pub(crate) inward: bool,
 }
 
-/// The action of a fault at one moment.
+/// One step of a fault, which is applied at a single point in time.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Action {
     Down(usize, Crash),
@@ -34,60 +34,63 @@ pub(crate) enum Action {
     Jump(usize, i64),
     Disk(usize, DiskFaults),
     Operate(Operation),
-    /// A node goes down, and its disk with it, if nothing is lost by that.
+    /// Crashes a node, and erases its disk if the cluster tolerates that loss.
     LoseDisk(usize),
-    /// A fault finds its node.
+    /// Resolves a role to a node, and harms that node for the given milliseconds.
     Aim(Who, Harm, u64),
-    /// No more fits on a node's disk.
+    /// Lowers the capacity of a node's disk so that it is full.
     FillDisk(usize),
-    /// No sync of a node completes for so many milliseconds.
+    /// Delays all syncs of a node for the given milliseconds.
     SlowSyncs(usize, u64),
-    /// The same, and calls that change the disk block their thread. Node 0 is the active controller.
+    /// Like `SlowSyncs`, but calls that change the disk also block their thread. Node 0 means the active
+    /// controller.
     FreezeDisk(usize, u64),
-    /// A byte of an old batch changes, if nothing is lost by that.
+    /// Corrupts a byte of an old batch, or makes it unreadable, if the cluster tolerates that loss.
     Rot {
         node: usize,
         partition: i32,
         is_readable: bool,
     },
-    /// A copy of a node is started beside it.
+    /// Starts a clone of a node beside the original.
     StartCopy(usize),
     EndCopies,
-    /// A node is told to stop.
+    /// Begins a graceful shutdown of a node.
     Stop(usize),
-    /// Two nodes go down, change disks, and come up.
+    /// Crashes two nodes, swaps their disks, and boots them.
     SwapDisks(usize, usize),
-    /// Two nodes get back their own disks.
+    /// Gives two nodes their own disks back.
     SwapBack(usize, usize),
-    /// A copy is made of a node's disks.
+    /// Takes a backup of a node's disks.
     CopyDisks(usize),
-    /// A node goes down, and has what was copied then.
+    /// Crashes a node, and replaces its disks with the backup from `CopyDisks`.
     StaleDisks(usize),
     MemberDown(usize),
     MemberUp(usize),
     MemberHold(usize),
     MemberRelease(usize),
     MemberReset(usize),
-    /// Two nodes go down, and what the first has of the partitions is damaged, if nothing is lost by that.
+    /// Crashes two nodes, and damages the first node's partition logs if the cluster tolerates that loss.
     Damage(usize, usize),
-    /// The active controller goes down, and gives its vote to one half of the others. A vote that was not on
-    /// disk is lost, and the other half asks. The links are whole again after so many milliseconds.
+    /// Restarts the active controller, which then votes for a node in one half of the others. It then loses
+    /// power, and with it a vote that was not durable, and the other half asks for its vote. The links
+    /// recover after the given milliseconds.
     SplitVote(u64),
-    /// A fault begins if it can strike, and otherwise waits. It was planned for this time.
+    /// Begins a fault if it can take effect, and otherwise postpones it. The duration is its planned start
+    /// time.
     Try(Fault, Duration),
-    /// The event with this index in a scripted plan finds its nodes and begins.
+    /// Resolves the roles of the event with this index in a scripted plan, and begins its fault.
     Begin(usize),
-    /// A fault begins to wait for its step, message or race point.
+    /// Arms a fault, which then waits for its step, message or race point.
     Arm(Fault),
-    /// A disk begins to fail across restarts.
+    /// Makes a disk fail until `EndFailure`, even across restarts.
     FailDisk(usize, DiskFaults),
     EndFailure(usize),
-    /// A node goes down, and one of its files is damaged.
+    /// Crashes a node, and damages one of its files.
     Corrupt(usize, File, Damage),
 }
 
 impl Action {
-    /// The nodes that it may hold up; `None` if it concerns only clients.
+    /// Returns the nodes that the action may disturb, or `None` if it affects only clients.
     pub(crate) fn nodes(self, plan: &Plan) -> Option<Vec<usize>> {
         Some(match self {
             Action::Operate(_)
@@ -132,7 +135,7 @@ impl Action {
     }
 }
 
-/// The kinds of faults that coverage tells apart, by their numbers.
+/// The kinds of faults that coverage distinguishes, indexed by kind number.
 pub const FAULT_NAMES: [&str; 12] = [
     "nothing",
     "a node is down",

@@ -17,16 +17,16 @@ use crate::{
 };
 
 /// Shorter delays are within the slack of every deadline.
-const HINDERS_FROM_MS: u64 = 5;
+const LONG_DELAY_MIN_MS: u64 = 5;
 
-/// A fault that is waiting.
+/// An armed fault, which waits for its trigger.
 struct Armed {
     fault: Fault,
     until: Duration,
     strikes: u64,
-    /// The node that it has struck last, which it spares until that harm is over.
+    /// The node that the fault hit last, and when that harm ends. The node is not hit again before then.
     resting: (usize, Duration),
-    /// The fault as it was armed, and when it first struck.
+    /// The fault as it was armed, and when it first triggered.
     origin: (Fault, Option<Duration>),
 }
 
@@ -34,7 +34,7 @@ impl Armed {
     fn may_hinder(&self, now: Duration) -> bool {
         match self.fault {
             Fault::Message { fate: Fate::Delay(ms), .. } | Fault::Stall { by_ms: ms, .. } => {
-                ms >= HINDERS_FROM_MS && now < self.until.saturating_add(Duration::from_millis(ms))
+                ms >= LONG_DELAY_MIN_MS && now < self.until.saturating_add(Duration::from_millis(ms))
             }
             Fault::Message { .. } => now < self.until,
             _ => false,
@@ -45,25 +45,29 @@ impl Armed {
 /// The aimed faults of a run.
 pub(crate) struct Aims {
     nodes: usize,
-    /// The names of the brokers, and then of a scenario's further nodes.
+    /// The names of the brokers, followed by those of a scenario's additional nodes.
     hosts: Vec<String>,
     armed: Vec<Armed>,
-    /// Nodes that were struck at a step, with the harm and its duration. The run takes them down, and ends the harm.
+    /// Nodes that were hit at a step, with the harm and its duration. The run loop completes the harm and
+    /// schedules its end.
     pub(crate) struck: Vec<(usize, Harm, u64)>,
-    /// What is left of the plan's hold, and when the present one ends.
+    /// The remaining repetitions of the plan's hold. `held_until` is when the current one ends.
     hold: Option<HoldPlan>,
     held_until: Duration,
     /// When the last long stall ends, which may be after its fault was disarmed.
     stalled_until: Duration,
-    /// The same for the last long delay of a message.
+    /// When the last long message delay ends, which may also be after its fault was disarmed.
     delayed_until: Duration,
-    /// Until when messages from or to each host, or its tasks, may be held up, dropped or repeated.
+    /// Until when each host's messages, in both directions, or its tasks may be delayed, dropped or
+    /// duplicated.
     hindered_until: BTreeMap<String, Duration>,
-    /// A node whose operation has just been held. The run does what is to happen meanwhile.
+    /// A node whose operation has just been held. The run loop injects the faults that are planned during the
+    /// hold.
     pub(crate) held: Option<(usize, HoldPlan)>,
     /// The only node that may ask for votes, until it is the active controller.
     pub(crate) first_controller: Option<usize>,
-    /// The plan's promises apply, so no request is repeated that its protocol cannot tell from a new one.
+    /// The oracle is `Promise`, so a request is not duplicated if its protocol cannot distinguish it from a
+    /// new one.
     spares_old_transactions: bool,
     draws: Stream,
 }
@@ -97,7 +101,7 @@ impl Aims {
         }
     }
 
-    /// The number that faults have for a host.
+    /// Returns the node number by which faults refer to a host.
     pub(crate) fn number(&self, host: &str) -> Option<usize> {
         number(&self.hosts, host)
     }
@@ -119,12 +123,13 @@ impl Aims {
         self.armed.push(Armed { fault, until, strikes: 0, resting: (0, now), origin });
     }
 
-    /// When the last fault that was armed like this one first struck.
+    /// Returns when the most recently armed instance of `fault` first triggered.
     pub(crate) fn struck_at(&self, fault: Fault) -> Option<Duration> {
         self.armed.iter().rfind(|armed| armed.origin.0 == fault)?.origin.1
     }
 
-    /// Whether a message asks for a vote that would keep the plan's `controller` from being the first.
+    /// Whether a message is a vote request that could keep the plan's `controller` from becoming the first
+    /// leader.
     pub(crate) fn is_early_candidate(&self, from: &str, message: Message<'_>) -> bool {
         let is_other = |first| hosts::broker(from).is_some_and(|node| node != first);
         message.api == ApiKey::Vote as i16
@@ -132,7 +137,7 @@ impl Aims {
             && self.first_controller.is_some_and(is_other)
     }
 
-    /// Ends all faults, and describes those that have never struck.
+    /// Disarms all faults, and describes those that never triggered.
     pub(crate) fn disarm(&mut self) -> Vec<String> {
         let end = self.delays_end();
         self.hindered_until.values_mut().for_each(|until| *until = end.min(*until));
@@ -142,12 +147,12 @@ impl Aims {
         unused.chain(is_hold_unused.then(|| "no operation was held".to_owned())).collect()
     }
 
-    /// When the last task or message that was held up goes on. Disarming does not release them.
+    /// When the last delayed task or message resumes. Disarming does not release them.
     pub(crate) fn delays_end(&self) -> Duration {
         self.held_until.max(self.stalled_until).max(self.delayed_until)
     }
 
-    /// Whether any fault may still strike.
+    /// Whether any fault may still trigger.
     pub(crate) fn is_armed(&self, now: Duration) -> bool {
         let waits =
             |armed: &Armed| matches!(armed.fault, Fault::AtStep { times, .. } if armed.strikes < times);
@@ -156,7 +161,8 @@ impl Aims {
             || self.armed.iter().any(|armed| waits(armed) || armed.may_hinder(now))
     }
 
-    /// The hosts whose messages or tasks a fault has struck, while that fault or its last delay lasts.
+    /// Returns the hosts whose messages or tasks a fault has hit, for as long as that fault or its last delay
+    /// lasts.
     pub(crate) fn hindered(&self, now: Duration) -> BTreeSet<String> {
         self.hindered_until
             .iter()
@@ -165,7 +171,7 @@ impl Aims {
             .collect_tree()
     }
 
-    /// Begins a harm if a fault waits for this step, before the node goes on.
+    /// Begins the harm of a fault that waits for this step, if there is one, before the node can continue.
     pub(crate) fn strike(&mut self, world: &World, node: usize, taken: Step) -> Option<Harm> {
         if self.struck.iter().any(|(struck, ..)| *struck == node) {
             return None;
@@ -194,7 +200,7 @@ impl Aims {
         Some(harm)
     }
 
-    /// The fate of a message, if a fault hits it.
+    /// Returns what happens to a message, if a fault hits it.
     pub(crate) fn fate(&mut self, world: &World, from: &str, message: Message<'_>) -> Option<(Api, Fate)> {
         self.armed.iter_mut().find_map(|armed| {
             let Fault::Message { api, response, node, one_in, fate, .. } = armed.fault else { return None };
@@ -202,7 +208,8 @@ impl Aims {
             let is_of_node = || {
                 node == 0 || [from, message.to].map(|host| number(&self.hosts, host)).contains(&Some(node))
             };
-            // Version 1 of the transaction protocol, which some of these clients speak, cannot tell a repeated request from a new one.
+            // These clients may use version 1 of the transaction protocol, which cannot distinguish a
+            // duplicate request from a new one.
             let is_exempt = self.spares_old_transactions
                 && matches!(fate, Fate::Repeat(_))
                 && (from.starts_with('t') || from == "net");
@@ -217,12 +224,12 @@ impl Aims {
             }
             if let Fate::Delay(ms) = fate
                 && hits
-                && ms >= HINDERS_FROM_MS
+                && ms >= LONG_DELAY_MIN_MS
             {
                 self.delayed_until = self.delayed_until.max(world.elapsed() + Duration::from_millis(ms));
             }
             let delay_ms = match fate {
-                Fate::Delay(ms) => (ms >= HINDERS_FROM_MS).then_some(ms),
+                Fate::Delay(ms) => (ms >= LONG_DELAY_MIN_MS).then_some(ms),
                 Fate::Repeat(ms) => Some(ms),
                 Fate::Drop => Some(0),
             };
@@ -235,7 +242,7 @@ impl Aims {
         })
     }
 
-    /// Returns the plan's hold, if that begins now, as a broker comes to this race point.
+    /// Called when a broker reaches the race point `point`. Returns the plan's hold if it begins now.
     pub(crate) fn hold(&mut self, now: Duration, node: usize, point: &str) -> Option<HoldPlan> {
         let mut hold = self.hold.filter(|hold| node <= self.nodes && hold.operation.race_point() == point)?;
         if now < self.held_until.max(Duration::from_millis(hold.at_ms)) {
@@ -249,7 +256,7 @@ impl Aims {
         Some(hold)
     }
 
-    /// For how long a task is held at a race point, if a fault does that.
+    /// Returns how long a task is stalled at the race point `name`, if a fault stalls it.
     pub(crate) fn stall(&mut self, world: &World, host: &str, name: &str) -> Option<(Point, Duration)> {
         let at = self.number(host);
         self.armed.iter_mut().find_map(|armed| {
@@ -258,7 +265,7 @@ impl Aims {
                 && world.elapsed() < armed.until
                 && Point::named(name) == Some(point);
             armed.strikes += u64::from(hits);
-            if hits && by_ms >= HINDERS_FROM_MS {
+            if hits && by_ms >= LONG_DELAY_MIN_MS {
                 self.stalled_until = self.stalled_until.max(world.elapsed() + Duration::from_millis(by_ms));
                 hinder(&mut self.hindered_until, host, armed.until + Duration::from_millis(by_ms));
             }

@@ -1,4 +1,4 @@
-//! Carries out the actions of faults.
+//! Applies the actions of faults.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use ottla_sim::{Crash, disk::DiskFaults};
 use super::{
     Nemesis,
     action::{Action, ClientLinks, kind},
-    timeline::moments,
+    timeline::actions_of,
 };
 use crate::{
     common::hosts::{OPERATOR, member_name, name},
@@ -27,15 +27,15 @@ impl Nemesis<'_, '_> {
         self.faults.timeline.insert(place, (at, action));
     }
 
-    /// Schedules the actions of a fault that begins at this time.
+    /// Schedules the actions of a fault that begins at `at_ms`.
     pub(crate) fn inject(&mut self, at_ms: u64, fault: Fault) {
         self.cluster.recorder.begin_fault(Duration::from_millis(at_ms), fault);
-        for (at, action) in moments(self.plan, at_ms, fault) {
+        for (at, action) in actions_of(self.plan, at_ms, fault) {
             self.schedule(at, action);
         }
     }
 
-    /// Tells the trace and the checks that an action is about to happen.
+    /// Notifies the trace and the checkers that an action is about to be applied.
     pub(crate) async fn announce(&mut self, action: Action) {
         let Nemesis { world, plan, .. } = *self;
         world.trace("plan", format_args!("{action:?}"));
@@ -45,7 +45,8 @@ impl Nemesis<'_, '_> {
         }
         if let Some((kind, is_on)) = kind(&action) {
             situations::fault(kind, is_on);
-            // A copy may only be there while its node is.
+            // A clone may run only while the original node is healthy: otherwise the cluster could accept it
+            // as that node with an old disk. So a new fault stops all clones.
             if is_on && !matches!(action, Action::StartCopy(_) | Action::Operate(_)) {
                 self.end_copies().await;
             }
@@ -98,12 +99,14 @@ impl Nemesis<'_, '_> {
                 self.checker.note_clocks(self.cluster);
                 world.jump_clock(&name(node), by_ms);
             }
-            // After a sync that failed the page cache is not believed.
+            // After a failed sync the broker does not trust its page cache, so the fault can lose records. It
+            // is skipped unless the cluster tolerates that loss.
             Action::Disk(_, faults) | Action::FailDisk(_, faults)
-                if plan.flush == Flush::PageCache && 0 < faults.sync_fails && !self.may_harm() => {}
-            // A copy that cannot be read is given up, and fetched from the others.
+                if plan.flush == Flush::PageCache && 0 < faults.sync_fails && !self.allow_data_loss() => {}
+            // The broker discards a replica that it cannot read and fetches it again from the others, so the
+            // same condition applies to read errors.
             Action::Disk(_, faults) | Action::FailDisk(_, faults)
-                if 0 < faults.read_fails && 1 < plan.nodes && !self.may_harm() => {}
+                if 0 < faults.read_fails && 1 < plan.nodes && !self.allow_data_loss() => {}
             Action::Disk(node, faults) => self.set_disk_faults(node, faults),
             Action::FailDisk(node, faults) => {
                 self.faults.losses.failing.insert(node, faults);
@@ -116,7 +119,7 @@ impl Nemesis<'_, '_> {
             Action::Try(fault, planned) => self.try_fault(fault, planned),
             Action::LoseDisk(node) => {
                 self.cluster.nodes[node].downs += 1;
-                let may_lose = self.may_harm();
+                let may_lose = self.allow_data_loss();
                 let how = if may_lose || plan.flush == Flush::Each { Crash::Power } else { Crash::Process };
                 self.down(node, how).await;
                 if may_lose {
@@ -125,7 +128,8 @@ impl Nemesis<'_, '_> {
             }
             Action::Aim(who, harm, for_ms) => {
                 let Some(node) = self.cluster.find(who) else { return self.miss() };
-                // A leader that was hit is a follower after the election, and may be found again.
+                // A leader that was hit becomes a follower after the election, so another role may resolve to
+                // the same node.
                 let now = world.elapsed();
                 if self
                     .faults
@@ -143,8 +147,8 @@ impl Nemesis<'_, '_> {
                 self.harm(node, harm, for_ms);
             }
             Action::FillDisk(node) => {
-                // Files that were removed a moment ago still take room. Without them in the sum the disk
-                // would lack its reserve.
+                // Recently removed files still use disk space. If they were not counted, the disk would lack
+                // its reserve.
                 let used = world.used_bytes(&name(node));
                 let faults = DiskFaults { capacity_bytes: used + 1_000, ..DiskFaults::default() };
                 self.set_disk_faults(node, faults);
@@ -167,7 +171,8 @@ impl Nemesis<'_, '_> {
             Action::StaleDisks(node) => {
                 self.cluster.nodes[node].downs += 1;
                 let copy = self.faults.losses.copies.remove(&node);
-                // A node with an old disk breaks its promises. Where they are judged, it loses power only.
+                // A node with an old disk breaks its durability guarantees. So under `Oracle::Promise`, which
+                // checks them, it only loses power.
                 if let (Some(copy), Oracle::Everything) = (copy, plan.oracle) {
                     self.down(node, Crash::Power).await;
                     world.put_disks(&name(node), copy);
@@ -202,7 +207,7 @@ impl Nemesis<'_, '_> {
             }
             Action::MemberReset(member) => world.reset_connections(&member_name(member)),
             Action::Damage(node, next) => {
-                let may_damage = self.may_harm();
+                let may_damage = self.allow_data_loss();
                 for node in [next, node] {
                     self.cluster.nodes[node].downs += 1;
                     self.down(node, Crash::Process).await;
@@ -213,7 +218,7 @@ impl Nemesis<'_, '_> {
             }
             Action::SplitVote(for_ms) => self.split_vote(for_ms).await,
             // Removing a voter while another voter's disk is lost may leave no majority.
-            Action::Operate(Operation::RemoveVoter(_)) if self.is_any_lost() || self.has_damage() => {
+            Action::Operate(Operation::RemoveVoter(_)) if self.is_any_voter_lost() || self.has_damage() => {
                 self.soften()
             }
             Action::Operate(operation) => {
@@ -248,7 +253,7 @@ impl Nemesis<'_, '_> {
         self.set_disk_faults(node, faults);
     }
 
-    /// Sets how a node's disk fails, and notes what that excuses.
+    /// Sets the faults of a node's disk, and records which checks they relax.
     pub(crate) fn set_disk_faults(&self, node: usize, faults: DiskFaults) {
         self.world.set_disk_faults(&name(node), faults);
         let ailments = self.checker.watch.lock().excuses.disks.set_faults(node, faults);

@@ -5,21 +5,22 @@ use ottla_sim::{Crash, media::Disks};
 use super::{Nemesis, action::Action};
 use crate::{common::hosts::name, plan::Topic};
 
-/// The file by which a node tells a copy of its directory from the original.
+/// The file by which a node distinguishes a copy of its directory from the original.
 const MARKER_FILE: &str = ".ottla-original";
 
 /// A copy of a node's files.
 pub(crate) struct Backup {
     disks: Disks,
-    /// The disks that the run had lost by then. After another loss, the copy may be of a directory that the node no longer has.
+    /// How many disks the run had lost when the backup was taken. After another loss, the backup may be of a
+    /// directory that the node no longer has.
     disk_losses: u64,
 }
 
 impl Nemesis<'_, '_> {
     /// Copies the files of a node, unless any disk is failing.
     pub(crate) fn back_up(&self, node: usize) -> Option<Backup> {
-        // A new directory lacks its marker until its node has started. A copy then passes for the original, as an image of a
-        // volume does, which no promise covers for a voter.
+        // A new directory has no marker until its node has started. A copy without the marker is mistaken for
+        // the original, like a volume image, and no guarantee covers that for a voter.
         let is_marked = self
             .world
             .read_file(&name(node), MARKER_FILE)
@@ -31,8 +32,8 @@ impl Nemesis<'_, '_> {
         })
     }
 
-    /// Takes a node down and replaces its disk by a backup, if the cluster survives the loss of that disk. The caller then
-    /// owes the node an [`Action::Up`].
+    /// Crashes a node and replaces its disk with a backup, if the cluster tolerates the loss of that disk. If
+    /// this returns `true`, the caller must schedule an [`Action::Up`] for the node.
     pub(crate) async fn restore(&mut self, node: usize, backup: Backup) -> bool {
         // The checkers demand that removed records stay removed, and a backup brings them back.
         let trimmed = &self.clients.trimmed;
@@ -42,7 +43,7 @@ impl Nemesis<'_, '_> {
             self.soften();
             return false;
         }
-        if !self.may_harm() {
+        if !self.allow_data_loss() {
             return false;
         }
         self.announce(Action::Down(node, Crash::Process)).await;

@@ -1,4 +1,4 @@
-//! Takes the steps of a plan's operator, one after the other: its requests, and what it does to machines.
+//! Runs the steps of a plan's operator in order: admin requests, and actions on machines.
 
 mod members;
 
@@ -20,42 +20,43 @@ use crate::{
 
 /// The cluster forms and its topics are created before this time.
 const START: Duration = Duration::from_millis(1_500);
-/// How long a node that is told to stop has for it.
+/// How long a node gets to shut down gracefully before it is killed.
 const STOP_MS: u64 = 1_000;
 
 /// A part of a step.
 #[derive(Clone, Copy)]
 enum Task {
     Act(Action),
-    /// So many milliseconds pass.
+    /// Waits for the given milliseconds.
     Wait(u64),
-    /// The requests of the step with this number are made.
+    /// Sends the requests of the step with this number.
     Request(usize, OperatorStep),
     SetMembership(usize, Membership),
     /// Decides on the next stage of a node's removal.
     Remove(Removal),
     RequestRemoval(usize, RemovalRequest),
-    /// The next start of a node has wrong settings.
+    /// Configures the next start of a node with wrong voters.
     Misconfigure(usize, WrongVoters),
     BackUp(usize),
     Restore {
         node: usize,
         starts_first: bool,
     },
-    /// Waits for the last fault. If the cluster is not well after it, the chain ends.
+    /// Waits until the last fault is over. If the cluster does not become healthy, the remaining tasks are
+    /// skipped.
     AwaitCalm,
 }
 
-/// What the operator has yet to do.
+/// The operator's remaining tasks.
 pub(crate) struct Chain {
     tasks: VecDeque<Task>,
     /// No task begins before this time.
     resumes_at: Duration,
-    /// Filled when the requests that are under way have ended, with whether they have succeeded.
+    /// Filled when the requests in flight have ended, with whether they succeeded.
     requests: Option<Slot<bool>>,
-    /// The last requests were refused, or ran out of time.
+    /// The last requests were refused, or timed out.
     has_failed: bool,
-    /// What the last requests were for.
+    /// A description of the last requests, for the report of their failure.
     purpose: String,
     backup: Option<Backup>,
     /// The steps that were skipped or not completed, each with the reason.
@@ -184,7 +185,7 @@ impl Nemesis<'_, '_> {
         self.spawn_procedure(number, move |procedure| procedure.carry_out(step));
     }
 
-    /// Makes requests from the operator's node. The chain waits for them.
+    /// Sends requests from the operator's node. The next task waits until they have ended.
     fn spawn_procedure<F>(&mut self, number: usize, requests: impl FnOnce(Procedure) -> F + Send + 'static)
     where
         F: Future<Output = bool> + Send + 'static,
@@ -201,7 +202,8 @@ impl Nemesis<'_, '_> {
         });
     }
 
-    /// A node whose log has no voters yet would form a cluster of its own, as its settings say.
+    /// Gives a node wrong voters for its next start, but only if its log already has the voters. Otherwise
+    /// the node would correctly form a separate cluster, as its settings say.
     fn misconfigure(&mut self, node: usize, voters: WrongVoters) {
         if self.cluster.quorum().iter().any(|(of, view)| *of == node && view.members.is_formed) {
             self.cluster.nodes[node].wrong_voters = Some(voters);

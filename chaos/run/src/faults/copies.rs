@@ -1,4 +1,5 @@
-//! Copies of nodes that are started beside them, as a backup is that somebody tries out: the cluster must refuse them.
+//! Clones of nodes that run beside the originals, as when somebody tries out a backup. The cluster must
+//! refuse them.
 
 use ottla_broker::Broker;
 use ottla_core::env::Env;
@@ -10,13 +11,16 @@ use crate::common::{
     settings::config_at,
 };
 
-/// With a shorter session, or where links lose segments, a node may seem gone that is not.
+/// The shortest session timeout with which clones start. With a shorter one, or with packet loss, a live node
+/// may appear to be down.
 const SESSION_MIN_MS: u64 = 3_000;
 
 impl Nemesis<'_, '_> {
-    /// Starts copies of nodes, as their disks are now, at other addresses; the copies name each other as
-    /// voters. No copy starts while anything is wrong with a node: a copy of a node that is away is that node
-    /// with an old disk.
+    /// Starts clones of `nodes` at other addresses, from copies of their current disks. The clones list each
+    /// other as voters.
+    ///
+    /// No clone starts while any node is unhealthy, because a clone of an absent node cannot be distinguished
+    /// from that node with an old disk.
     pub(crate) async fn start_copies(&mut self, nodes: &[usize]) {
         if !self.is_calm() || !nodes.iter().all(|node| self.cluster.is_member(*node)) {
             return self.soften();
@@ -31,7 +35,7 @@ impl Nemesis<'_, '_> {
             world.spawn(&copy, async move {
                 let started = Broker::start(env.clone(), config).await;
                 env.trace(format_args!("a copy of node {node} serves: {}", started.is_ok()));
-                // A refused copy ends by itself; a copy that serves does so until it is ended.
+                // A refused clone exits by itself. One that serves keeps running until `end_copies` stops it.
                 if started.is_ok() {
                     std::future::pending::<()>().await;
                 }
@@ -39,14 +43,15 @@ impl Nemesis<'_, '_> {
         }
     }
 
-    /// Ends all copies.
+    /// Stops all clones.
     pub(crate) async fn end_copies(&mut self) {
         for node in std::mem::take(&mut self.cluster.outages.copied) {
             self.world.crash(&copy_name(node), Crash::Process).await;
         }
     }
 
-    /// Whether every member is up, serves, and hears the others.
+    /// Whether every member is up, serves, and can reach the others, with no fault that could make it appear
+    /// to be down.
     pub(crate) fn is_calm(&self) -> bool {
         let is_well = |node: usize| {
             let serves = self.cluster.nodes[node].served.lock().is_some();

@@ -1,4 +1,4 @@
-//! Faults that are aimed: they are done where they may be, and at the moment at which they hurt.
+//! Destructive and aimed faults: when the cluster tolerates them, and how they are timed to do the most harm.
 
 use std::time::Duration;
 
@@ -14,21 +14,23 @@ use crate::{
     plan::{Event, Fault, Flush, Harm, HoldPlan, Meanwhile, Oracle, Plan, Topic},
 };
 
-/// The longest that an operator's request to let a voter go is on its way.
+/// The longest time that an operator's request to remove a voter can be in flight.
 const REMOVAL: Duration = Duration::from_secs(5);
-/// The log of the quorum: what damages it, damages a voter.
+/// The metadata log. Damage to it amounts to the loss of a voter.
 const METADATA_TOPIC: &str = "__cluster_metadata";
 /// The file that says which cluster and node a disk belongs to.
 const META_FILE: &str = "meta.properties";
-/// An election that takes longer is not waited for.
+/// How long a `SplitVote` fault waits for the election.
 const ELECTION: Duration = Duration::from_secs(3);
 
 impl Nemesis<'_, '_> {
-    /// A node goes down: without power if the cluster stands what it loses by that.
+    /// Crashes a node. A power loss is weakened to a process crash unless the cluster tolerates the loss of
+    /// the node's unflushed data.
     pub(crate) async fn crash(&mut self, node: usize, how: Crash) {
         let is_harmless = how == Crash::Process || self.plan.flush == Flush::Each;
-        let how = if is_harmless || self.may_harm() { how } else { Crash::Process };
-        // The page cache outlives a process, so a machine without one has something to lose too.
+        let how = if is_harmless || self.allow_data_loss() { how } else { Crash::Process };
+        // The page cache outlives a process, so a power loss can lose data even if the process is already
+        // down.
         if how == Crash::Power && !self.world.is_up(&name(node)) {
             match self.plan.oracle {
                 Oracle::Everything => self.world.crash(&name(node), how).await,
@@ -38,8 +40,8 @@ impl Nemesis<'_, '_> {
         self.down(node, how).await;
     }
 
-    /// Whether a node that has lost its disk has not come back to the voters.
-    pub(crate) fn is_any_lost(&mut self) -> bool {
+    /// Whether any voter that lost its disk has not yet rejoined the voters.
+    pub(crate) fn is_any_voter_lost(&mut self) -> bool {
         let views = self.cluster.quorum();
         let newest = views.iter().map(|(_, view)| view).max_by_key(|view| view.replayed);
         let is_back = |node: &usize| {
@@ -50,28 +52,30 @@ impl Nemesis<'_, '_> {
         !self.faults.losses.lost.is_empty()
     }
 
-    /// Whether a node may lose what it has acknowledged now; then it is about to.
-    pub(crate) fn may_harm(&mut self) -> bool {
+    /// Decides whether a fault may destroy acknowledged data on a node now. Records the time of the loss if
+    /// so, and otherwise counts the fault as weakened. `Oracle::Everything` allows any loss.
+    pub(crate) fn allow_data_loss(&mut self) -> bool {
         if self.plan.oracle == Oracle::Everything {
             return true;
         }
-        let may = self.can_harm();
+        let may = self.tolerates_data_loss();
         if may {
-            self.faults.losses.harmed_at = self.world.elapsed();
+            self.faults.losses.last_loss_at = self.world.elapsed();
         } else {
             self.soften();
         }
         may
     }
 
-    /// Whether a node could lose what it has acknowledged now.
-    pub(crate) fn can_harm(&self) -> bool {
-        // Five seconds later the other nodes know of the last loss, as far as they hear of each other.
-        let is_settled = self.faults.losses.harmed_at + Duration::from_secs(5) < self.world.elapsed();
+    /// Whether the cluster would tolerate it if one node lost acknowledged data now.
+    pub(crate) fn tolerates_data_loss(&self) -> bool {
+        // After five seconds the other nodes know of the previous loss, provided that they can reach each
+        // other.
+        let is_settled = self.faults.losses.last_loss_at + Duration::from_secs(5) < self.world.elapsed();
         (is_settled || self.plan.flush == Flush::Each) && self.may_lose_disk()
     }
 
-    /// Whether the configuration keeps records and metadata on more than one disk.
+    /// Whether the configuration stores records and metadata on more than one disk.
     pub(crate) fn survives_a_lost_disk(&self) -> bool {
         2 <= self.plan.min_in_sync && 3 <= self.plan.voters()
     }
@@ -81,7 +85,7 @@ impl Nemesis<'_, '_> {
         !self.faults.losses.rotten.is_empty() || !self.faults.losses.failing.is_empty()
     }
 
-    /// Replaces the disk of a node that is down by an empty one.
+    /// Replaces the disk of a stopped node with an empty one.
     pub(crate) fn lose_disk(&mut self, node: usize) {
         self.world.lose_disks(&name(node));
         self.cluster.nodes[node].wrong_voters = None;
@@ -94,12 +98,12 @@ impl Nemesis<'_, '_> {
     }
 
     /// Notes how a fault differs from what the plan says.
-    fn deviate(&self, words: &str) {
+    fn note_deviation(&self, words: &str) {
         self.world.remark("plan", format_args!("fault: {words}"));
         self.cluster.record("plan", Fact::Deviated(words.to_owned()));
     }
 
-    /// Counts a fault that does less harm than the plan says.
+    /// Counts a fault that was weakened, so that it does less harm than the plan says.
     pub(crate) fn soften(&mut self) {
         // One fault may have an action for each node.
         let now = self.world.elapsed();
@@ -107,21 +111,23 @@ impl Nemesis<'_, '_> {
             return;
         }
         self.faults.strikes.softened += 1;
-        self.deviate("weakens this fault to a restart or to nothing, as no promise covers it");
+        self.note_deviation("weakens this fault to a restart or to nothing, as no promise covers it");
     }
 
-    /// Counts a fault that has nobody to hit.
+    /// Counts a fault that finds no target.
     pub(crate) fn miss(&mut self) {
         let seconds = self.world.elapsed().as_secs_f64();
         self.faults.strikes.missed.push(format!("the fault at {seconds:.3} s finds no node to hit"));
-        self.deviate("finds no node to hit");
+        self.note_deviation("finds no node to hit");
     }
 
-    /// Whether the cluster stands the loss of any one disk: what is committed is on two at least, everybody is there, every
-    /// replica is in sync, and every node votes by the disk that it has. One loss less than `min.insync.replicas` is
-    /// promised, at a time.
+    /// Whether the cluster tolerates the loss of any one disk.
+    ///
+    /// That requires that committed data is on at least two disks, all members are up, every replica is in
+    /// sync, and every voter is registered with its current disk. The guarantee covers one loss fewer than
+    /// `min.insync.replicas` at a time.
     fn may_lose_disk(&self) -> bool {
-        if !self.survives_a_lost_disk() || !self.is_quorum_whole() {
+        if !self.survives_a_lost_disk() || !self.is_quorum_healthy() {
             return false;
         }
         let views: Vec<QuorumView> = self.cluster.quorum().into_iter().map(|(_, view)| view).collect();
@@ -132,9 +138,11 @@ impl Nemesis<'_, '_> {
         newest.image.topics().all(|topic| topic.partitions.iter().all(is_whole))
     }
 
-    /// Whether all members serve with undamaged disks, and know each controller as a voter with the disk that it has.
-    pub(crate) fn is_quorum_whole(&self) -> bool {
-        // A removal that is asked for and not seen yet would leave voters who need everybody.
+    /// Whether all members serve with undamaged disks, and each knows every controller as a voter with its
+    /// current disk.
+    pub(crate) fn is_quorum_healthy(&self) -> bool {
+        // A voter removal that was requested but is not visible yet could leave a quorum that needs all of
+        // its voters.
         let asked = self.faults.losses.removal_at.is_some_and(|at| self.world.elapsed() < at + REMOVAL);
         if asked || self.cluster.is_changing_voters() || self.has_damage() {
             return false;
@@ -147,8 +155,8 @@ impl Nemesis<'_, '_> {
         views.len() == self.cluster.members().len() && views.iter().all(|(_, view)| knows_voters(view))
     }
 
-    /// Swaps the disks of two nodes and boots them, or gives back their own. A node with a disk that is not
-    /// its own must not serve.
+    /// Swaps the disks of two nodes and boots them, or swaps the disks back. A node must refuse to serve with
+    /// another node's disk.
     pub(crate) async fn swap_disks(&mut self, action: Action) {
         let (nodes, is_begin) = match action {
             Action::SwapDisks(one, other) => ([one, other], true),
@@ -159,7 +167,7 @@ impl Nemesis<'_, '_> {
             self.cluster.nodes[node].downs += u32::from(is_begin);
             self.down(node, Crash::Process).await;
         }
-        // A disk that no cluster has let in belongs to nobody: any node may take it for its own.
+        // A disk without a cluster id belongs to no node yet, so any node may adopt it.
         let is_marked = |node: &usize| {
             let text = self.world.read_file(&name(*node), META_FILE).unwrap_or_default();
             String::from_utf8_lossy(&text).contains("cluster.id")
@@ -189,40 +197,42 @@ impl Nemesis<'_, '_> {
         }
     }
 
-    /// Sees to it that a node meets a harm at an event of the trace.
-    pub(crate) fn set_trap(&mut self) {
-        let is_trap = |event: &&Event| matches!(event.fault, Fault::AtEvent { .. });
+    /// Arms the plan's `AtEvent` fault, which harms a node at a given event of the trace.
+    pub(crate) fn arm_event_fault(&mut self) {
+        let is_event_fault = |event: &&Event| matches!(event.fault, Fault::AtEvent { .. });
         let Some(Event { fault: Fault::AtEvent { event, harm, .. }, .. }) =
-            self.plan.events.iter().find(is_trap).copied()
+            self.plan.events.iter().find(is_event_fault).copied()
         else {
             return;
         };
-        self.faults.strikes.is_trap_set = true;
+        self.faults.strikes.is_event_fault_armed = true;
         let hosts = self.plan.hosts.clone();
-        let trapped = self.faults.strikes.trapped.clone();
+        let hit_at_event = self.faults.strikes.hit_at_event.clone();
         self.world.at_event(event, move |world, at| {
             let Some(node) = (1..=hosts.len()).find(|node| hosts[node - 1] == at && world.is_up(at)) else {
                 return false;
             };
-            // Otherwise a power loss would treat the disk alike at each event of a plan.
+            // Otherwise a power loss would make the same random choices for the disk at every event of a
+            // plan.
             world.vary_disks(at, event);
             match harm {
                 Harm::Process | Harm::Power => world.freeze(at),
                 Harm::Pause => world.hold(at),
                 Harm::Isolate | Harm::Cut | Harm::Disk => {}
             }
-            *trapped.lock() = Some(node);
+            *hit_at_event.lock() = Some(node);
             true
         });
     }
 
-    /// Goes on with what a trap has begun.
-    pub(crate) fn spring(&mut self) {
+    /// Completes the faults that have triggered since the last call: those at a step, at a hold, or at an
+    /// event of the trace.
+    pub(crate) fn complete_triggered(&mut self) {
         let struck = std::mem::take(&mut self.faults.aims.lock().struck);
         struck.into_iter().for_each(|(node, harm, for_ms)| self.harm(node, harm, for_ms));
         let held = self.faults.aims.lock().held.take();
         held.into_iter().for_each(|(node, hold)| self.during_hold(node, hold));
-        let Some(node) = self.faults.strikes.trapped.lock().take() else { return };
+        let Some(node) = self.faults.strikes.hit_at_event.lock().take() else { return };
         let mut faults = self.plan.events.iter().map(|event| event.fault);
         let Some((harm, for_ms)) = faults.find_map(|fault| match fault {
             Fault::AtEvent { harm, for_ms, .. } => Some((harm, for_ms)),
@@ -230,11 +240,11 @@ impl Nemesis<'_, '_> {
         }) else {
             return;
         };
-        self.faults.strikes.is_trap_set = false;
+        self.faults.strikes.is_event_fault_armed = false;
         self.harm(node, harm, for_ms);
     }
 
-    /// Does what is to happen while an operation of a node is held.
+    /// Injects the faults that are planned while an operation of a node is held.
     fn during_hold(&mut self, node: usize, hold: HoldPlan) {
         let now_ms = self.world.elapsed().as_millis() as u64;
         let shared =
@@ -264,15 +274,15 @@ impl Nemesis<'_, '_> {
         events.into_iter().for_each(|event| self.inject(event.at_ms, event.fault));
     }
 
-    /// A node meets a harm now.
+    /// Injects the fault that does `harm` to a node, starting now.
     pub(crate) fn harm(&mut self, node: usize, harm: Harm, for_ms: u64) {
-        self.deviate(&format!("hits {}", self.plan.host(node)));
+        self.note_deviation(&format!("hits {}", self.plan.host(node)));
         let now = self.world.elapsed().as_millis() as u64;
         self.inject(now, aimed(node, harm, for_ms));
     }
 
-    /// Empties the first segment of every partition of which something was durable. Where nothing is known to have been,
-    /// damage cannot be told from a torn tail.
+    /// Empties the first segment of every partition that has a recovery point. Without a recovery point, the
+    /// broker cannot distinguish damage from a torn tail.
     pub(crate) fn damage(&mut self, node: usize) {
         let (world, name) = (self.world, name(node));
         let text = world.read_file(&name, checkpoint::RECOVERY_POINT_FILE).unwrap_or_default();
@@ -286,15 +296,15 @@ impl Nemesis<'_, '_> {
         }
     }
 
-    /// Restarts the active controller between two halves of the others, which hear it and not each other.
-    /// [`ask_again`](Self::ask_again) does the rest.
+    /// Restarts the active controller, and splits the other nodes into two halves that can reach it but not
+    /// each other. [`advance_split_vote`](Self::advance_split_vote) continues the fault.
     pub(crate) async fn split_vote(&mut self, for_ms: u64) {
         let controls =
             self.cluster.quorum().into_iter().filter_map(|(node, view)| Some((view.controls?, node)));
         let Some((epoch, asked)) = controls.max() else { return self.miss() };
         let others: Vec<usize> = (1..=self.plan.nodes).filter(|node| *node != asked).collect();
         let (left, right) = others.split_at(others.len() / 2);
-        self.part(left, right, for_ms);
+        self.block_between(left, right, for_ms);
         self.down(asked, Crash::Process).await;
         self.cluster.boot(asked);
         let until = self.world.elapsed() + ELECTION;
@@ -302,13 +312,15 @@ impl Nemesis<'_, '_> {
             Some(Split { asked, epoch, halves: [left.to_vec(), right.to_vec()], for_ms, until });
     }
 
-    /// Once the node between two halves has elected one of the others, it loses power, and hears the other half alone: a
-    /// vote that was told before it was on disk is given again.
-    pub(crate) async fn ask_again(&mut self) {
+    /// Continues a `SplitVote` fault once the former controller has helped to elect another node.
+    ///
+    /// The former controller loses power, and restarts with links to the losing half only. If it granted its
+    /// vote before the vote was durable, it now votes twice in one epoch.
+    pub(crate) async fn advance_split_vote(&mut self) {
         let Some(split) = &self.cluster.outages.split else { return };
         let (asked, epoch) = (split.asked, split.epoch);
-        let is_there = self.cluster.nodes[asked].downs == 0 && self.world.is_up(&name(asked));
-        if !is_there || split.until < self.world.elapsed() {
+        let is_running = self.cluster.nodes[asked].downs == 0 && self.world.is_up(&name(asked));
+        if !is_running || split.until < self.world.elapsed() {
             self.cluster.outages.split = None;
             return;
         }
@@ -319,13 +331,13 @@ impl Nemesis<'_, '_> {
         let Some(split) = self.cluster.outages.split.take() else { return };
         if let Some(half) = split.halves.iter().find(|half| half.contains(&elected)) {
             self.crash(asked, Crash::Power).await;
-            self.part(&[asked], half, split.for_ms);
+            self.block_between(&[asked], half, split.for_ms);
             self.cluster.boot(asked);
         }
     }
 
-    /// The nodes of two sets do not hear each other for so many milliseconds.
-    fn part(&mut self, left: &[usize], right: &[usize], for_ms: u64) {
+    /// Blocks all links between two sets of nodes for `for_ms` milliseconds.
+    fn block_between(&mut self, left: &[usize], right: &[usize], for_ms: u64) {
         let until = self.world.elapsed() + Duration::from_millis(for_ms);
         for (from, to) in
             left.iter().flat_map(|from| right.iter().flat_map(move |to| [(*from, *to), (*to, *from)]))

@@ -1,4 +1,4 @@
-//! Injects the faults of a plan, and tells the checks what each one excuses.
+//! Injects the faults of a plan, and notifies the checkers of what each fault excuses.
 
 pub(crate) mod action;
 pub(crate) mod aims;
@@ -41,14 +41,14 @@ use crate::{
 
 /// The state of a run's faults.
 pub(crate) struct Faults {
-    /// The actions that are still to be done, by time.
+    /// The pending actions, in time order.
     pub(crate) timeline: VecDeque<(Duration, Action)>,
     script: Script,
     pub(crate) aims: SharedAims,
     pub(crate) chain: Chain,
     pub(crate) strikes: Strikes,
     pub(crate) store: Option<Store>,
-    /// The hosts that an isolated node cannot reach, beside the brokers.
+    /// The hosts other than brokers that an isolated node cannot reach.
     pub(crate) other_hosts: Vec<String>,
     losses: Losses,
     operator: SimEnv,
@@ -78,7 +78,8 @@ impl Faults {
 
     /// Describes the faults that have found no target.
     pub(crate) fn missed(&self) -> Vec<String> {
-        let trap = self.strikes.is_trap_set.then(|| "the run ends before the event of AtEvent".to_owned());
+        let trap =
+            self.strikes.is_event_fault_armed.then(|| "the run ends before the event of AtEvent".to_owned());
         self.strikes.missed.iter().cloned().chain(trap).collect()
     }
 }
@@ -94,7 +95,7 @@ pub(crate) struct Nemesis<'r, 'a> {
 }
 
 impl Nemesis<'_, '_> {
-    /// Notes which damage and which aimed faults are still in force.
+    /// Updates which corruption and which aimed faults are still active.
     pub(crate) fn update_state(&mut self) {
         self.forget_repaired();
         let first = self.faults.aims.lock().first_controller;
@@ -104,7 +105,7 @@ impl Nemesis<'_, '_> {
         self.cluster.outages.hindered = self.faults.aims.lock().hindered(self.world.elapsed());
     }
 
-    /// Does what the plan has for the object store at this moment.
+    /// Applies the object store faults that are due, and backs up the bucket when the plan says so.
     pub(crate) fn advance_store(&mut self) {
         let (Some(store), Some(bucket)) = (&mut self.faults.store, &mut self.checker.tiering) else { return };
         let now = self.world.elapsed();

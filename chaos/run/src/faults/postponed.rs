@@ -1,4 +1,4 @@
-//! Faults that wait until they can strike, in place of finding no target or being weakened.
+//! Postpones a fault that would otherwise find no target or be weakened.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use ottla_sim::Crash;
 use super::{Nemesis, action::Action, rot::is_harmless};
 use crate::plan::{Fault, Flush, Harm, Operations, Oracle, Who};
 
-/// A fault waits for this long at most, and looks this often.
+/// The longest time that a fault is postponed. It is retried after each `PAUSE`.
 const WAIT_MAX: Duration = Duration::from_secs(4);
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -24,8 +24,9 @@ impl Nemesis<'_, '_> {
 
     fn can_strike(&self, fault: Fault) -> bool {
         // Waiting does not help a cluster that never survives the loss of a disk.
-        let can_lose =
-            self.plan.oracle == Oracle::Everything || !self.survives_a_lost_disk() || self.can_harm();
+        let can_lose = self.plan.oracle == Oracle::Everything
+            || !self.survives_a_lost_disk()
+            || self.tolerates_data_loss();
         let keeps_cache = self.plan.flush == Flush::Each;
         match fault {
             Fault::At { who, harm, .. } => {

@@ -8,12 +8,13 @@ use ottla_sim::Crash;
 use super::Nemesis;
 use crate::common::{hosts::name, spent};
 
-/// How long a supervisor waits before it starts a process again whose disk has failed: faults of disks go on for a second.
+/// How long the supervisor waits before it restarts a process whose disk has failed. Short disk faults last
+/// one second.
 const RESTART_AFTER: Duration = Duration::from_secs(2);
 
 impl Nemesis<'_, '_> {
-    /// A supervisor starts processes again that have ended.
-    pub(crate) async fn start_again(&mut self) {
+    /// Restarts the processes that have exited, as a process supervisor would.
+    pub(crate) async fn restart_exited(&mut self) {
         for node in 1..=self.plan.nodes {
             if self.cluster.nodes[node].served.lock().is_some() {
                 self.faults.losses.refusals.entry(node).and_modify(|refusals| *refusals = 0);

@@ -1,4 +1,5 @@
-//! Files that are damaged on a disk, and who may not be harmed until that is repaired.
+//! Corrupts files on disk, and tracks the corruption until it is repaired, because no other node may lose
+//! data before then.
 
 use std::time::Duration;
 
@@ -13,7 +14,7 @@ use ottla_core::{
 };
 use ottla_sim::{Crash, durability::Durability};
 
-use super::{Nemesis, state::Rotten};
+use super::{Nemesis, state::CorruptByte};
 use crate::{
     checks::position::FilePosition,
     common::hosts::name,
@@ -22,14 +23,15 @@ use crate::{
     workloads::target::TOPIC,
 };
 
-/// A node that refuses to start so often after damage gets a new disk from its operator.
+/// After this many refused starts following damage, the operator replaces the node's disk.
 const REFUSALS_MAX: u32 = 3;
-/// How long a node goes on after it has lost an open file. No other fault begins meanwhile.
+/// How long a node keeps running after it has lost an open file. No other fault begins meanwhile.
 const RUNS_WITHOUT_FILE: Duration = Duration::from_millis(500);
 
 /// Whether a node loses nothing by this damage, even if no other node has its data.
 pub(crate) fn is_harmless(file: File, damage: Damage) -> bool {
-    // A changed offset index or epoch cannot be told from a changed segment.
+    // A flipped bit in an offset index or in the leader epochs cannot be distinguished from a corrupt
+    // segment.
     file.is_derived() && (damage != Damage::Flip || !matches!(file, File::OffsetIndex | File::LeaderEpochs))
 }
 
@@ -39,8 +41,8 @@ impl Nemesis<'_, '_> {
         String::from_utf8(text).ok().and_then(|text| checkpoint::parse(&text)).unwrap_or_default()
     }
 
-    /// A partition's oldest segment on a node, with its size, if it is closed and known to be durable: what is wrong there is
-    /// damage, and no torn tail.
+    /// Returns the path and size of a partition's oldest segment on a node, if it is closed and below the
+    /// recovery point. An invalid batch there is corruption, and cannot be a torn tail.
     pub(crate) fn oldest_segment(&self, node: usize, partition: i32) -> Option<(String, u64)> {
         let dir = format!("{TOPIC}-{partition}/");
         let is_log =
@@ -52,28 +54,30 @@ impl Nemesis<'_, '_> {
         (next <= durable.0).then_some(oldest)
     }
 
-    /// Changes a byte of a partition's oldest segment on a node, or breaks the sector that has it, if others have what is lost by that.
+    /// Corrupts a byte of a partition's oldest segment on a node, or makes its sector unreadable, if other
+    /// replicas have the data.
     pub(crate) fn rot(&mut self, node: usize, partition: i32, is_readable: bool) {
         let Some((path, size)) = self.oldest_segment(node, partition) else { return self.miss() };
-        if self.may_harm() {
+        if self.allow_data_loss() {
             let at = self.faults.draws.below(size);
-            self.spoil(node, &path, at, is_readable);
+            self.damage_byte(node, &path, at, is_readable);
         }
     }
 
-    fn spoil(&mut self, node: usize, path: &str, at: u64, is_readable: bool) {
+    fn damage_byte(&mut self, node: usize, path: &str, at: u64, is_readable: bool) {
         let (world, name) = (self.world, name(node));
         if if is_readable { world.corrupt(&name, path, at) } else { world.break_sector(&name, path, at) } {
             let byte = if is_readable { world.byte_of(&name, path, at) } else { None };
             let what = if is_readable { "changes" } else { "cannot be read any more" };
             world.trace(&name, format_args!("byte {at} of {path} {what}"));
-            self.faults.losses.rotten.push(Rotten { node, path: path.to_owned(), at, byte });
+            self.faults.losses.rotten.push(CorruptByte { node, path: path.to_owned(), at, byte });
             self.note_damage(node, path);
             self.forget_repaired();
         }
     }
 
-    /// May damage one block in each journal file of a node that has just gone down. That must cost nothing, so it excuses nothing.
+    /// May damage one block in each journal file of a node that has just crashed. The journal must survive
+    /// that without loss, so no check is relaxed.
     pub(crate) fn damage_journal_block(&mut self, node: usize) {
         let (used, name) = (self.checker.watch.lock().writes.journals.take_used(node), name(node));
         for (FilePosition { disk, path, .. }, blocks) in used {
@@ -102,8 +106,8 @@ impl Nemesis<'_, '_> {
         self.cluster.record(&name(node), Fact::Damaged(path.to_owned()));
     }
 
-    /// The places of a kind of file that may be damaged on a node: a path, and a range of its bytes. Of a log, those are the batches
-    /// below the recovery point.
+    /// Returns the byte ranges that may be damaged in one kind of file on a node, each as path, position and
+    /// length. In a log, these are the durable batches below the recovery point.
     pub(crate) fn damageable(&self, node: usize, file: File) -> Vec<(String, u64, u64)> {
         let name = name(node);
         if !matches!(file, File::Segment | File::MetadataSegment) {
@@ -141,7 +145,7 @@ impl Nemesis<'_, '_> {
 
     /// Ends a node's process, and damages one of its files.
     pub(crate) async fn corrupt(&mut self, node: usize, file: File, damage: Damage) {
-        let may_damage = is_harmless(file, damage) || self.may_harm();
+        let may_damage = is_harmless(file, damage) || self.allow_data_loss();
         let is_open = self.plan.machine.loses_open_files
             && damage != Damage::Flip
             && matches!(file, File::Segment | File::Other);
@@ -165,7 +169,7 @@ impl Nemesis<'_, '_> {
         let at = from + self.faults.draws.below(len);
         match damage {
             Damage::Flip if is_harmless => _ = self.world.corrupt(&name(node), &path, at),
-            Damage::Flip => self.spoil(node, &path, at, true),
+            Damage::Flip => self.damage_byte(node, &path, at, true),
             Damage::Empty => _ = self.world.empty_file(&name(node), &path),
             Damage::Remove => _ = self.world.lose_dir(&name(node), &path),
         }
@@ -177,8 +181,8 @@ impl Nemesis<'_, '_> {
         }
     }
 
-    /// Follows the manual where a node does not start after damage that the other nodes can make up for: its disk is replaced. The
-    /// node is down.
+    /// Counts a refused start of a stopped node after damage that the other nodes can repair. After
+    /// `REFUSALS_MAX` refusals, replaces its disk, as the manual instructs.
     pub(crate) fn replace_if_refused(&mut self, node: usize) {
         let is_failing = self.faults.losses.failing.contains_key(&node);
         let Some(refusals) = self.faults.losses.refusals.get_mut(&node).filter(|_| !is_failing) else {
@@ -190,13 +194,13 @@ impl Nemesis<'_, '_> {
         }
     }
 
-    /// Forgets what was repaired, or is gone with its file.
+    /// Forgets the corrupt bytes that were repaired, or were removed with their file.
     pub(crate) fn forget_repaired(&mut self) {
         if self.faults.losses.rotten.is_empty() {
             return;
         }
         let world = self.world;
-        self.faults.losses.rotten.retain(|Rotten { node, path, at, byte }| match byte {
+        self.faults.losses.rotten.retain(|CorruptByte { node, path, at, byte }| match byte {
             Some(_) => world.byte_of(&name(*node), path, *at) == *byte,
             None => world.is_broken(&name(*node), path, *at),
         });

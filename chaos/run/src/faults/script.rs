@@ -1,22 +1,24 @@
-//! Begins the faults of a plan that names roles, or lets a fault wait for another or for the cluster.
+//! Starts the faults of a scripted plan: one that names roles, or whose faults wait for another fault or for
+//! a cluster state.
 
 use std::time::Duration;
 
 use super::{Nemesis, action::Action};
 use crate::plan::{After, Event, Fault, When, Who};
 
-/// How far an event has come.
+/// The progress of an event.
 #[derive(Clone, Copy)]
 enum Stage {
-    /// It waits for the previous event.
+    /// The event waits for the previous event.
     Waiting,
-    /// It waits for its `when`. The leader or controller that it is about was this one when that wait began.
+    /// The event waits for its `when` condition. The value is the leader or controller at the start of that
+    /// wait.
     Watching(Option<usize>),
-    /// The timeline has its beginning.
+    /// The event's start is on the timeline.
     Due,
-    /// It has found its nodes, and began at this time.
+    /// The event has resolved its roles to nodes, and began at this time.
     Begun(Fault, Duration),
-    /// Nobody had one of its roles.
+    /// No node had one of the event's roles, or two roles resolved to the same node.
     Missed,
 }
 
@@ -28,7 +30,7 @@ impl Script {
         Script(events.iter().map(|event| (*event, Stage::Waiting)).collect())
     }
 
-    /// Gives up the events that still wait, and describes them.
+    /// Abandons the events that are still waiting, and describes them.
     pub(super) fn end(&mut self) -> Vec<String> {
         let waiting =
             self.0.drain(..).filter(|(_, stage)| matches!(stage, Stage::Waiting | Stage::Watching(_)));
@@ -60,7 +62,7 @@ impl Nemesis<'_, '_> {
         }
     }
 
-    /// When the event before `index` reaches this moment, if that is known by now.
+    /// Returns when the event before `index` starts or ends, as `after` selects, if that is known yet.
     fn moment_of_previous(&self, index: usize, after: After) -> Option<Duration> {
         if after == After::Nothing {
             return Some(Duration::ZERO);

@@ -13,7 +13,7 @@ use crate::plan::Harm;
 
 /// A byte that differs from what was written, or cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Rotten {
+pub(crate) struct CorruptByte {
     pub(crate) node: usize,
     pub(crate) path: String,
     pub(crate) at: u64,
@@ -21,38 +21,40 @@ pub(crate) struct Rotten {
     pub(crate) byte: Option<u8>,
 }
 
-/// What faults have done to disks and to the voters. It decides whether the cluster survives another loss.
+/// The damage that faults have done to disks and voters, which decides whether the cluster tolerates another
+/// loss.
 #[derive(Default)]
 pub(crate) struct Losses {
     /// Nodes that have lost a disk, and are not voters again yet.
     pub(crate) lost: Vec<usize>,
-    /// When a node last lost something that it had acknowledged, or may have.
-    pub(crate) harmed_at: Duration,
+    /// When a node last lost acknowledged data, or may have.
+    pub(crate) last_loss_at: Duration,
     /// When the operator last began to remove a voter.
     pub(crate) removal_at: Option<Duration>,
-    /// Bytes that changed on disks and were not repaired.
-    pub(crate) rotten: Vec<Rotten>,
+    /// Corrupt bytes that have not been repaired yet.
+    pub(crate) rotten: Vec<CorruptByte>,
     /// Nodes that have each other's disks.
     pub(crate) swapped: BTreeSet<[usize; 2]>,
     /// Backups of disks, which a later fault restores.
     pub(crate) copies: BTreeMap<usize, Disks>,
     /// The disks that fail across restarts.
     pub(crate) failing: BTreeMap<usize, DiskFaults>,
-    /// The nodes with damage that may keep them from starting, and how often each has refused since it last served.
+    /// The nodes with damage that may keep them from starting, each with its number of refused starts since
+    /// it last served.
     pub(crate) refusals: BTreeMap<usize, u32>,
 }
 
-/// Whom the faults have hit, and how they differed from the plan.
+/// The nodes that faults have hit, and how the faults differed from the plan.
 #[derive(Default)]
 pub(crate) struct Strikes {
-    /// A node that has met a harm at its event.
-    pub(crate) trapped: Arc<Mutex<Option<usize>>>,
-    /// The nodes that aimed faults have hit, each with its harm and the end of that.
+    /// The node on which the `AtEvent` fault has triggered, until the run loop completes the harm.
+    pub(crate) hit_at_event: Arc<Mutex<Option<usize>>>,
+    /// The nodes that aimed faults have hit, each with the harm and the time when it ends.
     pub(crate) aimed: Vec<(usize, Harm, Duration)>,
-    /// The faults that found no target, in words.
+    /// Descriptions of the faults that found no target.
     pub(crate) missed: Vec<String>,
-    /// The plan's `AtEvent` has not struck.
-    pub(crate) is_trap_set: bool,
+    /// The plan's `AtEvent` fault is armed and has not triggered.
+    pub(crate) is_event_fault_armed: bool,
     /// Faults that did less harm than the plan says.
     pub(crate) softened: u64,
     pub(crate) softened_at: Option<Duration>,

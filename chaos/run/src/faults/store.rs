@@ -18,7 +18,7 @@ pub(crate) struct Store {
     bucket: SimBucket,
     plan: TieringPlan,
     is_out: bool,
-    /// The object that was damaged, and what it had before.
+    /// The key of the damaged object, and its original contents.
     damaged: Option<(String, Bytes)>,
     is_healed: bool,
 }
@@ -59,7 +59,7 @@ impl Store {
         Duration::from_millis(if outage_ms == 0 { 0 } else { outage_at_ms + outage_ms })
     }
 
-    /// Begins and ends the faults whose time has come.
+    /// Begins and ends the faults that are due.
     pub(crate) fn advance(&mut self, world: &World) {
         let TieringPlan { outage_at_ms, outage_ms, outage_node, damage_at_ms, .. } = self.plan;
         let now_ms = world.elapsed().as_millis() as u64;
@@ -85,7 +85,7 @@ impl Store {
         }
     }
 
-    /// Changes a byte of a segment, an index or a page, as soon as there is one.
+    /// Corrupts a byte of a segment, an index or a page, if the bucket has one yet.
     fn damage(&mut self, world: &World) {
         let mut objects = self.bucket.objects(keys::TOPICS);
         objects.retain(|(key, _)| key.contains("/data/"));
@@ -106,7 +106,7 @@ impl Store {
         }
     }
 
-    /// Returns all objects, as the nodes have written them.
+    /// Returns all objects as the nodes wrote them, without the injected damage.
     pub(crate) fn objects(&self) -> Vec<(String, Bytes)> {
         let undamaged = |object: (String, Bytes)| {
             self.damaged.as_ref().filter(|(key, _)| *key == object.0).cloned().unwrap_or(object)

@@ -10,17 +10,18 @@ use crate::{
     workloads::operator::Operation,
 };
 
-/// How long a node that is told to stop has for it.
+/// How long a node gets to shut down gracefully before it is killed.
 const STOP_MS: u64 = 3_000;
 
-/// The moments of a plan. If it `postpones`, a fault that depends on the cluster's state first looks whether it can strike.
+/// Returns the actions of a plan, in time order. With `postpones`, a fault that depends on the cluster's
+/// state first checks whether it can take effect.
 pub(crate) fn timeline(plan: &Plan, postpones: bool) -> VecDeque<(Duration, Action)> {
-    let moments =
+    let timed =
         plan.events.iter().flat_map(|&Event { at_ms, fault, .. }| match Duration::from_millis(at_ms) {
             at if postpones && may_wait(fault) => vec![(at, Action::Try(fault, at))],
-            _ => moments(plan, at_ms, fault),
+            _ => actions_of(plan, at_ms, fault),
         });
-    let mut actions: Vec<(Duration, Action)> = moments.collect();
+    let mut actions: Vec<(Duration, Action)> = timed.collect();
     actions.sort_by_key(|(at, _)| *at);
     actions.into()
 }
@@ -44,8 +45,8 @@ pub(super) fn may_wait(fault: Fault) -> bool {
     )
 }
 
-/// The moments of a fault.
-pub(crate) fn moments(plan: &Plan, at: u64, fault: Fault) -> Vec<(Duration, Action)> {
+/// Returns the actions of a fault that begins at `at` milliseconds, each with its time.
+pub(crate) fn actions_of(plan: &Plan, at: u64, fault: Fault) -> Vec<(Duration, Action)> {
     let mut actions = Vec::new();
     let mut add = |at: u64, action: Action| actions.push((Duration::from_millis(at), action));
     match fault {
@@ -85,12 +86,19 @@ pub(crate) fn moments(plan: &Plan, at: u64, fault: Fault) -> Vec<(Duration, Acti
         Fault::Reset { node } => add(at, Action::Reset(node)),
         Fault::Jump { node, by_ms } => add(at, Action::Jump(node, by_ms)),
         Fault::Reassign { partition, drawn } => {
-            add(at, Action::Operate(Operation::Reassign(Topic::History, partition, some_of(plan, 3, drawn))));
+            add(
+                at,
+                Action::Operate(Operation::Reassign(Topic::History, partition, pick_brokers(plan, 3, drawn))),
+            );
         }
         Fault::Move { topic, partition, drawn } => {
             add(
                 at,
-                Action::Operate(Operation::Reassign(topic, partition, some_of(plan, plan.replicas(), drawn))),
+                Action::Operate(Operation::Reassign(
+                    topic,
+                    partition,
+                    pick_brokers(plan, plan.replicas(), drawn),
+                )),
             );
         }
         Fault::TrimShared { partition } => {
@@ -138,13 +146,13 @@ pub(crate) fn moments(plan: &Plan, at: u64, fault: Fault) -> Vec<(Duration, Acti
         }
         Fault::FailedSyncs { node, one_in } => {
             let faults = DiskFaults { sync_fails: 1_000_000 / one_in, ..DiskFaults::default() };
-            fails(&mut add, at, node, Action::Disk(node, faults));
+            fail_and_restart(&mut add, at, node, Action::Disk(node, faults));
         }
         Fault::FailedWrites { node, one_in } => {
             let faults = DiskFaults { write_fails: 1_000_000 / one_in, ..DiskFaults::default() };
-            fails(&mut add, at, node, Action::Disk(node, faults));
+            fail_and_restart(&mut add, at, node, Action::Disk(node, faults));
         }
-        Fault::FullDisk { node } => fails(&mut add, at, node, Action::FillDisk(node)),
+        Fault::FullDisk { node } => fail_and_restart(&mut add, at, node, Action::FillDisk(node)),
         Fault::MemberDown { member, for_ms } => {
             add(at, Action::MemberDown(member));
             add(at + for_ms, Action::MemberUp(member));
@@ -188,7 +196,7 @@ pub(crate) fn moments(plan: &Plan, at: u64, fault: Fault) -> Vec<(Duration, Acti
         }
         Fault::FailedReads { node, one_in } => {
             let faults = DiskFaults { read_fails: 1_000_000 / one_in, ..DiskFaults::default() };
-            fails(&mut add, at, node, Action::Disk(node, faults));
+            fail_and_restart(&mut add, at, node, Action::Disk(node, faults));
         }
         Fault::Rot { node, partition } | Fault::BadSector { node, partition } => {
             let is_readable = matches!(fault, Fault::Rot { .. });
@@ -218,30 +226,30 @@ pub(crate) fn moments(plan: &Plan, at: u64, fault: Fault) -> Vec<(Duration, Acti
                 |fails_at, fails_reading| DiskFaults { fails_at, fails_reading, ..DiskFaults::default() };
             add(at, Action::Disk(node, faults(stopping, false)));
             add(at, Action::Stop(node));
-            // Soon after the stop, or a later checkpoint hides the one that failed.
+            // The crash follows the shutdown closely, or a later checkpoint would hide the failed one.
             add(at + 500, Action::Down(node, Crash::Process));
             add(at + 550, Action::Up(node));
             add(at + 550, Action::Disk(node, faults(starting, true)));
-            // A cut that could not read is not tried again before the next start.
+            // A truncation that failed on a read error is not retried before the next start.
             add(at + 2_550, Action::Down(node, Crash::Process));
             add(at + 2_600, Action::Up(node));
         }
-        // The trace says when.
+        // An event of the trace triggers this fault, so it has no scheduled action.
         Fault::AtEvent { .. } => {}
         Fault::At { who, harm, for_ms } => add(at, Action::Aim(who, harm, for_ms)),
     }
     actions
 }
 
-/// So many different brokers, chosen by a number. The other places are 0.
-fn some_of(plan: &Plan, count: usize, drawn: u64) -> [i32; 9] {
+/// Picks `count` distinct brokers, determined by the random number `drawn`. The remaining entries are 0.
+fn pick_brokers(plan: &Plan, count: usize, drawn: u64) -> [i32; 9] {
     let mut all = shuffled(plan.nodes, drawn);
     all.retain(|node| plan.brokers().contains(node));
     all.truncate(count);
     std::array::from_fn(|at| all.get(at).map_or(0, |node| *node as i32))
 }
 
-/// Topics with numbers of their own: the first has that of its moment.
+/// Adds `count` side topics with unique numbers. The first topic's number is its start time.
 fn side_topics(add: &mut impl FnMut(u64, Action), at: u64, count: u64, replicas: usize, for_ms: u64) {
     for n in 0..count {
         let (number, pause) = (at + (n << 32), Duration::from_millis(for_ms));
@@ -249,7 +257,7 @@ fn side_topics(add: &mut impl FnMut(u64, Action), at: u64, count: u64, replicas:
     }
 }
 
-/// A node and the other nodes do not hear each other.
+/// Blocks the links between a node and all other nodes, in both directions.
 fn cut(add: &mut impl FnMut(u64, Action), at: u64, node: usize, nodes: usize, for_ms: u64) {
     for other in (1..=nodes).filter(|other| *other != node) {
         for (from, to) in [(node, other), (other, node)] {
@@ -259,7 +267,7 @@ fn cut(add: &mut impl FnMut(u64, Action), at: u64, node: usize, nodes: usize, fo
     }
 }
 
-/// Nodes are cut off one by one in an order, and come back in another (FoundationDB's swizzle-clogging).
+/// Cuts nodes off one by one in one order, and reconnects them in another (FoundationDB's swizzle-clogging).
 fn swizzle(add: &mut impl FnMut(u64, Action), at: u64, nodes: usize, drawn: u64, for_ms: u64) {
     let (going, coming) = (shuffled(nodes, drawn), shuffled(nodes, drawn.rotate_left(32)));
     let step = for_ms / nodes as u64;
@@ -271,7 +279,7 @@ fn swizzle(add: &mut impl FnMut(u64, Action), at: u64, nodes: usize, drawn: u64,
     }
 }
 
-/// All nodes in an order that a number gives.
+/// Returns all nodes in an order that the random number `drawn` determines.
 fn shuffled(nodes: usize, drawn: u64) -> Vec<usize> {
     let (mut left, mut drawn, mut all) = ((1..=nodes).collect::<Vec<_>>(), drawn, Vec::new());
     while !left.is_empty() {
@@ -281,7 +289,7 @@ fn shuffled(nodes: usize, drawn: u64) -> Vec<usize> {
     all
 }
 
-/// An aimed fault once its node is known.
+/// Returns the fault that does `harm` to `node`, once an aimed fault has found that node.
 pub fn aimed(node: usize, harm: Harm, for_ms: u64) -> Fault {
     match harm {
         Harm::Process => Fault::Down { node, how: Crash::Process, for_ms },
@@ -293,8 +301,8 @@ pub fn aimed(node: usize, harm: Harm, for_ms: u64) -> Fault {
     }
 }
 
-/// A disk fails for a second; then an operator restarts the process.
-fn fails(add: &mut impl FnMut(u64, Action), at: u64, node: usize, how: Action) {
+/// Applies the disk fault `how` for a second, and then restarts the process, as an operator would.
+fn fail_and_restart(add: &mut impl FnMut(u64, Action), at: u64, node: usize, how: Action) {
     add(at, how);
     add(at + 1_000, Action::Down(node, Crash::Process));
     add(at + 1_050, Action::Up(node));

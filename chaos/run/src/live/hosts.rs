@@ -1,32 +1,32 @@
-//! Hosts that are network namespaces, around a router that drops what is blocked. It takes root and iproute2, and leaves
-//! nothing behind.
+//! Hosts as network namespaces, connected by a router that drops blocked traffic. This requires root and
+//! iproute2, and removes the namespaces when it is done.
 
 use std::{collections::BTreeMap, process::Command};
 
 const ROUTER: &str = "ottla-chaos";
 
-/// A link that packets come in by, and where they go: a node, or the clients.
-type Way = (Option<usize>, Option<usize>);
+/// The source and the destination of packets. Each is a node, or `None` for the clients.
+type Direction = (Option<usize>, Option<usize>);
 
 pub(super) struct Hosts {
     nodes: usize,
-    /// How many faults block each way.
-    blocks: BTreeMap<Way, u32>,
+    /// How many faults block each direction.
+    blocks: BTreeMap<Direction, u32>,
 }
 
-/// Runs `ip` with these words.
-fn ip(words: &str) -> Result<(), String> {
-    let output = Command::new("ip").args(words.split_whitespace()).output();
-    let output = output.map_err(|e| format!("ip does not run: {e}"))?;
+/// Runs `ip` with these space-separated arguments.
+fn ip(args: &str) -> Result<(), String> {
+    let output = Command::new("ip").args(args.split_whitespace()).output();
+    let output = output.map_err(|e| format!("cannot run ip: {e}"))?;
     if output.status.success() {
         return Ok(());
     }
-    Err(format!("ip {words}: {}", String::from_utf8_lossy(&output.stderr).trim()))
+    Err(format!("ip {args}: {}", String::from_utf8_lossy(&output.stderr).trim()))
 }
 
-/// The same in the router.
-fn route(words: &str) -> Result<(), String> {
-    ip(&format!("-n {ROUTER} {words}"))
+/// Runs `ip` in the router's namespace.
+fn route(args: &str) -> Result<(), String> {
+    ip(&format!("-n {ROUTER} {args}"))
 }
 
 /// The router's link to a node or to the clients.
@@ -34,21 +34,21 @@ fn link(to: Option<usize>) -> String {
     format!("ottla-c{}", to.unwrap_or(0))
 }
 
-/// The net behind it.
+/// The subnet of a node or of the clients.
 fn net(to: Option<usize>) -> String {
     format!("10.78.{}.0/24", to.unwrap_or(0))
 }
 
 impl Hosts {
-    /// Makes hosts for so many nodes.
+    /// Creates the hosts for `nodes` nodes.
     ///
     /// # Errors
-    /// The process may not make hosts, or there are some already.
+    /// The process lacks the permission to create namespaces, or they already exist.
     pub(super) fn new(nodes: usize) -> Result<Hosts, String> {
         ip(&format!("netns add {ROUTER}")).map_err(|why| {
-            format!("{why}: hosts take root, and one run of them at a time; without --hosts no link is cut")
+            format!("{why}: --hosts needs root and allows one run at a time; without it, no link is blocked")
         })?;
-        // From here on, what is there goes when this is dropped.
+        // From here on, dropping `hosts` removes whatever has been created.
         let hosts = Hosts { nodes, blocks: BTreeMap::new() };
         route("link set lo up")?;
         ip(&format!("netns exec {ROUTER} sysctl -qw net.ipv4.ip_forward=1"))?;
@@ -88,7 +88,7 @@ impl Hosts {
         format!("10.78.{node}.2")
     }
 
-    /// Drops what goes one way, silently, or lets it through again.
+    /// Silently drops the packets from `from` to `to`, or lets them through again.
     pub(super) fn block(
         &mut self,
         from: Option<usize>,
@@ -107,17 +107,17 @@ impl Hosts {
 
     pub(super) fn heal(&mut self) -> Result<(), String> {
         let mut blocked = std::mem::take(&mut self.blocks).into_iter().filter(|(_, count)| 0 < *count);
-        blocked.try_for_each(|(way, _)| rule("del", way))
+        blocked.try_for_each(|(direction, _)| rule("del", direction))
     }
 }
 
-fn rule(what: &str, (from, to): Way) -> Result<(), String> {
+fn rule(what: &str, (from, to): Direction) -> Result<(), String> {
     route(&format!("rule {what} priority 100 iif {} to {} blackhole", link(from), net(to)))
 }
 
 impl Drop for Hosts {
     fn drop(&mut self) {
-        // The links go with the namespaces.
+        // Deleting a namespace also deletes its links.
         for name in (1..=self.nodes).map(Hosts::name).chain([ROUTER.to_owned()]) {
             let _ = ip(&format!("netns del {name}"));
         }

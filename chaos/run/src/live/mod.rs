@@ -1,4 +1,5 @@
-//! A plan against real processes: the same clients, the same faults as far as a machine lets them be made, the same judges.
+//! Runs a plan against real processes, with the simulator's clients and history checkers, and those faults
+//! that a real machine allows.
 
 mod hosts;
 mod nodes;
@@ -37,14 +38,14 @@ use crate::{
     },
 };
 
-/// How a plan is carried out on this machine.
+/// How a plan is executed on this machine.
 #[derive(Clone, Debug)]
 pub struct Options {
     /// The `ottla` program.
     pub binary: PathBuf,
-    /// Where nodes keep their data and what they say: a directory that this makes, and empties.
+    /// The directory for the nodes' data and logs. The run creates and empties its subdirectory `nodes`.
     pub dir: PathBuf,
-    /// Each node is a host of its own in a network namespace, so that links can be cut: needs root.
+    /// Runs each node in its own network namespace, so that links can be blocked. Requires root.
     pub hosts: bool,
 }
 
@@ -53,17 +54,19 @@ pub struct Options {
 pub struct Verdict {
     /// The violations, as sentences that begin with the names of anomalies.
     pub violations: Vec<String>,
-    /// Acknowledgements.
+    /// The number of acknowledged records.
     pub acknowledged: u64,
     /// Records that readers saw.
     pub read: u64,
 }
 
-/// How long a cluster has to serve everything again.
+/// How long the cluster may take to serve all clients again after the last fault.
 const HEAL: Duration = Duration::from_secs(60);
 
-/// The part of a plan that can be done to processes, and how many faults that leaves out: real clocks, disks and power stay
-/// as they are. Without hosts no link can be cut. Tiering needs the simulated store, and counts as one fault.
+/// Returns the part of a plan that can run against real processes, and how many faults were left out.
+///
+/// Faults of clocks, disks and power cannot be injected, and links can be blocked only with `hosts`. Tiering
+/// needs the simulated object store, and counts as one fault.
 pub fn feasible(plan: &Plan, hosts: bool) -> (Plan, usize) {
     let can = |fault: &Fault| match fault {
         Fault::Down { .. }
@@ -91,11 +94,11 @@ pub fn feasible(plan: &Plan, hosts: bool) -> (Plan, usize) {
     (feasible, left_out)
 }
 
-/// Carries a [`feasible`] plan out; `told` hears of each step.
+/// Executes a [`feasible`] plan, and calls `on_step` with a description of each step.
 ///
 /// # Errors
-/// A process cannot be started, a network cannot be made, or the plan has a fault that cannot be done.
-pub fn run(plan: &Plan, options: &Options, told: impl FnMut(&str)) -> Result<Verdict, String> {
+/// A process cannot be started, the network cannot be set up, or the plan has an unsupported fault.
+pub fn run(plan: &Plan, options: &Options, on_step: impl FnMut(&str)) -> Result<Verdict, String> {
     plan.validate()?;
     if !plan.rules.is_empty() || plan.controller != 0 {
         return Err("a plan's rules and controller exist only in the simulator: use `replay`".into());
@@ -107,19 +110,21 @@ pub fn run(plan: &Plan, options: &Options, told: impl FnMut(&str)) -> Result<Ver
         return Err("tiering needs the simulated object store: use --set tiering=None".into());
     }
     TokioEnv::run(1, async |env| {
-        let mut live = Live::new(env, plan, options, told)?;
-        let told_to_stop = async {
-            // Where signals cannot be heard, it goes on to its end.
-            let heard = (signal(SignalKind::terminate()), signal(SignalKind::interrupt()));
-            let (Ok(mut terminate), Ok(mut interrupt)) = heard else { return std::future::pending().await };
+        let mut live = Live::new(env, plan, options, on_step)?;
+        let shutdown_signal = async {
+            // If the signal handlers cannot be installed, the run continues to its end.
+            let handlers = (signal(SignalKind::terminate()), signal(SignalKind::interrupt()));
+            let (Ok(mut terminate), Ok(mut interrupt)) = handlers else {
+                return std::future::pending().await;
+            };
             let interrupted = async {
                 interrupt.recv().await;
             };
             until(interrupted, terminate.recv()).await;
         };
-        let verdict = until(told_to_stop, live.carry_out()).await;
+        let verdict = until(shutdown_signal, live.carry_out()).await;
         live.nodes.end();
-        verdict.unwrap_or_else(|| Err("it was told to stop".into()))
+        verdict.unwrap_or_else(|| Err("the run was interrupted by a signal".into()))
     })
 }
 
@@ -137,11 +142,11 @@ struct Live<'a, F> {
     trimmed: Trimmed,
     clients: CancellationToken,
     timeline: VecDeque<(Duration, Action)>,
-    told: F,
+    on_step: F,
 }
 
 impl<'a, F: FnMut(&str)> Live<'a, F> {
-    fn new(env: TokioEnv, plan: &'a Plan, options: &Options, told: F) -> Result<Live<'a, F>, String> {
+    fn new(env: TokioEnv, plan: &'a Plan, options: &Options, on_step: F) -> Result<Live<'a, F>, String> {
         let nodes = Nodes::new(plan, options)?;
         let (began, timeline) = (env.now(), timeline(plan, false));
         Ok(Live {
@@ -158,7 +163,7 @@ impl<'a, F: FnMut(&str)> Live<'a, F> {
             trimmed: Trimmed::default(),
             clients: CancellationToken::new(),
             timeline,
-            told,
+            on_step,
         })
     }
 
@@ -183,22 +188,22 @@ impl<'a, F: FnMut(&str)> Live<'a, F> {
                 return Ok(Verdict { violations: vec![why], ..Verdict::default() });
             }
             let now = self.elapsed().as_secs_f64();
-            (self.told)(&format!("{now:>8.3} {action:?}"));
+            (self.on_step)(&format!("{now:>8.3} {action:?}"));
             self.act(action)?;
         }
         self.env.sleep_until(self.began + Duration::from_secs(self.plan.seconds)).await;
         self.heal()?;
         let mut verdict = Verdict::default();
-        verdict.violations.extend(self.serves_again().await.err());
+        verdict.violations.extend(self.await_service().await.err());
         verdict.violations.extend(self.settle_group().await.err());
         stop.store(true, Ordering::Relaxed);
         self.env.sleep(Duration::from_millis(500)).await;
         self.clients.cancel();
         self.members.iter().for_each(CancellationToken::cancel);
-        // Copy the histories: answers to later retries of the producers are not judged.
+        // Copy the histories, because responses to the producers' later retries must not be checked.
         let known = self.histories.iter().map(|history| Mutex::new(history.lock().clone()));
         let known: Histories = Arc::new(known.collect());
-        // Restart all nodes: data that is in no file is lost.
+        // Restart all nodes, so that data which was never written to a file is lost.
         for node in 1..=self.plan.nodes {
             self.nodes.kill(node);
             self.nodes.start(node)?;
@@ -208,11 +213,11 @@ impl<'a, F: FnMut(&str)> Live<'a, F> {
                 verdict.violations.extend(read.unreadable.clone());
                 let (histories, group, readings) = (&known, &self.group, &self.readings);
                 let trimmed = self.trimmed.of(TOPIC);
-                // Clocks and segments are the machine's: what retention must leave is not known.
+                // With real clocks and segment boundaries, it is unknown which records retention must keep.
                 let young = (0 < self.plan.retained_ms).then(BTreeMap::new);
-                let told = Told { histories, group, readings, trimmed, young };
+                let observed = Told { histories, group, readings, trimmed, young };
                 verdict.violations.extend(
-                    judge(self.plan, &told, &read, self.plan).violations.into_iter().map(String::from),
+                    judge(self.plan, &observed, &read, self.plan).violations.into_iter().map(String::from),
                 );
             }
             Err(why) => verdict.violations.push(why),
@@ -259,7 +264,7 @@ impl<'a, F: FnMut(&str)> Live<'a, F> {
 
     fn act(&mut self, action: Action) -> Result<(), String> {
         match action {
-            // A machine that goes on keeps its page cache.
+            // Only the process is killed. The machine keeps running, so its page cache survives.
             Action::Down(node, _) => {
                 self.downs[node] += 1;
                 self.nodes.kill(node);
@@ -294,14 +299,14 @@ impl<'a, F: FnMut(&str)> Live<'a, F> {
                     self.start_member(member);
                 }
             }
-            other => return Err(format!("{other:?} cannot be done to a process")),
+            other => return Err(format!("{other:?} is not supported for real processes")),
         }
         Ok(())
     }
 
     fn heal(&mut self) -> Result<(), String> {
         let now = self.elapsed().as_secs_f64();
-        (self.told)(&format!("{now:>8.3} heal"));
+        (self.on_step)(&format!("{now:>8.3} heal"));
         self.nodes.heal()?;
         for node in 1..=self.plan.nodes {
             self.nodes.pause(node, false);
@@ -317,8 +322,8 @@ impl<'a, F: FnMut(&str)> Live<'a, F> {
         Ok(())
     }
 
-    /// Every client goes on.
-    async fn serves_again(&mut self) -> Result<(), String> {
+    /// Waits until every producer has a new record acknowledged.
+    async fn await_service(&mut self) -> Result<(), String> {
         let until = self.elapsed() + HEAL;
         let marks = sent(&self.histories);
         loop {
@@ -333,7 +338,7 @@ impl<'a, F: FnMut(&str)> Live<'a, F> {
         }
     }
 
-    /// The members share all partitions.
+    /// Waits until all partitions are assigned among the group's members.
     async fn settle_group(&mut self) -> Result<(), String> {
         let up: Vec<usize> = (0..self.members.len()).collect();
         let until = self.elapsed()

@@ -1,4 +1,4 @@
-//! Nodes that are processes.
+//! Runs nodes as operating system processes.
 
 use std::{
     collections::BTreeMap,
@@ -19,10 +19,10 @@ pub(super) struct Nodes {
     binary: PathBuf,
     dir: PathBuf,
     hosts: Option<Hosts>,
-    /// Of each node: its address for clients, and that for controllers.
-    places: BTreeMap<usize, (String, String)>,
+    /// The client address and the controller address of each node.
+    addresses: BTreeMap<usize, (String, String)>,
     processes: BTreeMap<usize, Child>,
-    /// Processes that ended as nobody told them to.
+    /// A violation for each process that exited unexpectedly.
     ended: Vec<String>,
 }
 
@@ -37,20 +37,20 @@ impl Nodes {
         let hosts = if options.hosts { Some(Hosts::new(plan.nodes)?) } else { None };
         // The ports stay bound until all are chosen, so that none is chosen twice.
         let mut listeners = Vec::new();
-        let mut place = |node: usize| -> Result<(String, String), String> {
+        let mut addresses_of = |node: usize| -> Result<(String, String), String> {
             match &hosts {
                 Some(_) => Ok(["9092", "9093"].map(|port| format!("{}:{port}", Hosts::address(node))).into()),
                 None => Ok((free_address(&mut listeners)?, free_address(&mut listeners)?)),
             }
         };
-        let places = (1..=plan.nodes).map(|node| Ok((node, place(node)?)));
-        let places = places.collect::<Result<_, String>>()?;
+        let addresses = (1..=plan.nodes).map(|node| Ok((node, addresses_of(node)?)));
+        let addresses = addresses.collect::<Result<_, String>>()?;
         let (plan, binary) = (plan.clone(), options.binary.clone());
-        Ok(Nodes { plan, binary, dir, hosts, places, processes: BTreeMap::new(), ended: Vec::new() })
+        Ok(Nodes { plan, binary, dir, hosts, addresses, processes: BTreeMap::new(), ended: Vec::new() })
     }
 
     pub(super) fn bootstrap(&self) -> String {
-        self.places.values().map(|(clients, _)| clients.as_str()).collect::<Vec<_>>().join(",")
+        self.addresses.values().map(|(clients, _)| clients.as_str()).collect::<Vec<_>>().join(",")
     }
 
     pub(super) fn start(&mut self, node: usize) -> Result<(), String> {
@@ -67,7 +67,7 @@ impl Nodes {
         };
         // The node must not outlive a run that is killed. If it is paused then, the kernel resumes its orphaned process group.
         command.args(["serve", "--ends-with", &std::process::id().to_string()]).process_group(0);
-        let mut all = settings(&self.plan, node, |node| self.places[&node].clone());
+        let mut all = settings(&self.plan, node, |node| self.addresses[&node].clone());
         all.push(("log.dirs", self.dir.join(format!("node-{node}")).display().to_string()));
         for (name, value) in all {
             command.arg("--set").arg(format!("{name}={value}"));
@@ -86,7 +86,7 @@ impl Nodes {
         let Some(child) = self.processes.get_mut(&node) else { return false };
         let Ok(Some(status)) = child.try_wait() else { return true };
         self.processes.remove(&node);
-        // A process that is told to stop exits with success.
+        // A graceful shutdown exits with success.
         if !status.success() {
             self.ended.push(format!(
                 "PANIC: the process of node {node} ended by itself: {status}; its log is in {}",
@@ -96,13 +96,13 @@ impl Nodes {
         false
     }
 
-    /// The first process that ended as nobody told it to.
+    /// Returns the violation for the first process that exited unexpectedly.
     pub(super) fn first_ended(&mut self) -> Option<String> {
         self.ended = self.ended();
         self.ended.first().cloned()
     }
 
-    /// The processes that ended as nobody told them to, as violations.
+    /// Takes the violations for the processes that exited unexpectedly.
     pub(super) fn ended(&mut self) -> Vec<String> {
         for node in 1..=self.plan.nodes {
             self.is_up(node);
@@ -110,19 +110,19 @@ impl Nodes {
         std::mem::take(&mut self.ended)
     }
 
-    /// Ends a process at once.
+    /// Kills a process, and waits for it to exit.
     pub(super) fn kill(&mut self, node: usize) {
         if !self.is_up(node) {
             return;
         }
         if let Some(mut child) = self.processes.remove(&node) {
-            // The process may end by itself just now.
+            // The process may have exited just now, so errors are ignored.
             let _ = child.kill();
             let _ = child.wait();
         }
     }
 
-    /// Tells a process to stop.
+    /// Asks a process to shut down gracefully.
     pub(super) fn terminate(&self, node: usize) {
         self.signal(node, Signal::TERM);
     }
@@ -134,7 +134,7 @@ impl Nodes {
     fn signal(&self, node: usize, signal: Signal) {
         let pid = self.processes.get(&node).and_then(|child| Pid::from_raw(child.id() as i32));
         if let Some(pid) = pid {
-            // A process that has ended hears no signal.
+            // The process may have exited already, so an error is ignored.
             let _ = kill_process(pid, signal);
         }
     }
@@ -142,12 +142,12 @@ impl Nodes {
     pub(super) fn block(&mut self, from: usize, to: usize, is_blocked: bool) -> Result<(), String> {
         match &mut self.hosts {
             Some(hosts) => hosts.block(Some(from), Some(to), is_blocked),
-            None => Err("links are cut between hosts only".into()),
+            None => Err("blocking a link needs --hosts".into()),
         }
     }
 
     pub(super) fn block_clients(&mut self, links: ClientLinks, is_blocked: bool) -> Result<(), String> {
-        let Some(hosts) = &mut self.hosts else { return Err("links are cut between hosts only".into()) };
+        let Some(hosts) = &mut self.hosts else { return Err("blocking a link needs --hosts".into()) };
         if links.outward {
             hosts.block(Some(links.node), None, is_blocked)?;
         }
@@ -161,7 +161,7 @@ impl Nodes {
         self.hosts.as_mut().map_or(Ok(()), Hosts::heal)
     }
 
-    /// Ends all processes.
+    /// Kills all processes.
     pub(super) fn end(&mut self) {
         (1..=self.plan.nodes).for_each(|node| self.kill(node));
     }

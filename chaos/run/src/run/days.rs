@@ -1,7 +1,8 @@
-//! Lets a week pass in leaps of all clocks, and checks after each what the cluster still has.
+//! Simulates an idle week by advancing all clocks in leaps, and checks after each leap what the cluster has
+//! retained.
 //!
-//! The checks that follow every step count in seconds, so they end before the first leap. Assertions and ERROR lines still
-//! fail the run.
+//! The continuous checks have deadlines of seconds, so they are turned off before the first leap. Assertions
+//! and ERROR lines still fail the run.
 
 use std::time::Duration;
 
@@ -22,17 +23,19 @@ use crate::{
 };
 
 const STEP: Duration = Duration::from_millis(100);
-/// The time in which every broker has looked for what has expired, and has written down its clock.
+/// Within this time every broker has checked for expired data and has persisted its clock.
 const CALM: Duration = Duration::from_secs(3);
 
-/// The hour at which producer ids and tombstones are overdue. A replica may have begun to count at the stop before.
+/// The hour at which producer ids and tombstones must have expired. A replica may have started their timers
+/// only at the previous stop.
 const MIDWEEK: u64 = 49;
-/// The hours at which the leaps end: an hour before a day and a week are over, and when they are.
+/// The hours at which the leaps end: shortly before the one-day and the one-week limit, and after each of
+/// them.
 const STOPS: [u64; 4] = [23, MIDWEEK, 167, 169];
 
-/// What must stay until a week is over, and be gone then.
+/// The items that must be retained for a week, and be removed after that.
 const FOR_A_WEEK: [Item; 3] = [Item::OldRecords, Item::OffsetsOfEmptyGroup, Item::TransactionalId];
-/// The same for a day.
+/// The items that must be retained for a day, and be removed after that.
 const FOR_A_DAY: [Item; 2] = [Item::ProducerIds, Item::Tombstone];
 
 /// The partitions that the week's clients need, each with its topic's name.
@@ -50,54 +53,54 @@ fn needed(view: &QuorumView) -> Vec<(&str, &PartitionImage)> {
 impl Run<'_> {
     pub(super) async fn pass_days(&mut self, days: DaysPlan) -> Result<(), Violation> {
         let world = self.world;
-        let mut draw = world.draws("idle week");
+        let mut random = world.draws("idle week");
         world.remark("plan", format_args!("end: a week passes"));
         self.checker.watch.lock().scope.is_off = true;
-        // A leap waits for a moment without traffic, which slow links do not have.
+        // A leap waits for a moment without traffic in flight, which never comes on slow links.
         world.set_link_faults(LinkFaults { latency_max_us: 200, ..LinkFaults::default() });
 
         let mut clients = IdleClients::new(world.boot("idle"), Target::of(self.plan));
-        self.calm_down(None).await?;
+        self.await_healthy(None).await?;
         self.retry("creating topics", async || clients.create_topics().await).await?;
-        clients.start_member(if draw.below(2) == 0 { Protocol::Classic } else { Protocol::Consumer });
+        clients.start_member(if random.below(2) == 0 { Protocol::Classic } else { Protocol::Consumer });
         self.retry("writing a key and offsets", async || clients.write_state().await).await?;
         self.use_clients(&mut clients).await?;
-        let away = if days.away { self.spare_node(draw.bits()) } else { None };
+        let away = if days.away { self.spare_node(random.bits()) } else { None };
         self.stats.lacks_spare = days.away && away.is_none();
         if let Some(node) = away {
             world.remark("plan", format_args!("end: b{node} is away for the week"));
             self.nemesis().down(node as usize, Crash::Process).await;
-            self.calm_down(away).await?;
+            self.await_healthy(away).await?;
         }
         self.retry("deleting a key", async || clients.delete_key().await).await?;
         // A tombstone ages from the compaction that first sees it.
         self.expect_gone(&clients, &[Item::DeletedValue]).await?;
-        self.calm_down(away).await?;
+        self.await_healthy(away).await?;
 
         for hour in STOPS {
             let leap = Duration::from_secs(3_600 * hour) - self.stats.leaps;
             world.leap(leap).await;
             self.stats.leaps += leap;
-            self.calm_down(away).await?;
+            self.await_healthy(away).await?;
             self.check_ages(&clients, hour, away).await?;
             if days.restarts {
                 let views = self.cluster.quorum();
-                let node = views[draw.below(views.len() as u64) as usize].0;
+                let node = views[random.below(views.len() as u64) as usize].0;
                 self.nemesis().down(node, Crash::Process).await;
                 self.cluster.boot(node);
-                self.calm_down(away).await?;
+                self.await_healthy(away).await?;
             }
         }
 
         if let Some(node) = away {
             self.cluster.boot(node as usize);
-            self.calm_down(None).await?;
-            self.let_lead(&clients, node).await?;
-            self.calm_down(None).await?;
+            self.await_healthy(None).await?;
+            self.make_leader(&clients, node).await?;
+            self.await_healthy(None).await?;
             // This broker does not trust the time that it has missed, so it removes no old records by itself.
             let gone = [Item::DeletedKey, Item::OffsetsOfEmptyGroup, Item::TransactionalId];
             self.expect_gone(&clients, &gone).await?;
-            self.expect_kept(&clients, &[Item::YoungRecords, Item::LiveKey, Item::OffsetsOfLiveGroup])
+            self.expect_retained(&clients, &[Item::YoungRecords, Item::LiveKey, Item::OffsetsOfLiveGroup])
                 .await?;
         }
         self.use_clients(&mut clients).await
@@ -110,7 +113,7 @@ impl Run<'_> {
         away: Option<i32>,
     ) -> Result<(), Violation> {
         if hour < 24 {
-            self.expect_kept(clients, &FOR_A_DAY).await?;
+            self.expect_retained(clients, &FOR_A_DAY).await?;
         } else if hour == MIDWEEK {
             self.retry("writing records", async || clients.write_young().await).await?;
             // Tombstones stay while a replica is out of sync.
@@ -118,15 +121,15 @@ impl Run<'_> {
             self.expect_gone(clients, overdue).await?;
         }
         if hour < 7 * 24 {
-            self.expect_kept(clients, &FOR_A_WEEK).await?;
+            self.expect_retained(clients, &FOR_A_WEEK).await?;
         } else {
             self.expect_gone(clients, &FOR_A_WEEK).await?;
         }
-        self.expect_kept(clients, &[Item::YoungRecords, Item::LiveKey, Item::OffsetsOfLiveGroup]).await?;
+        self.expect_retained(clients, &[Item::YoungRecords, Item::LiveKey, Item::OffsetsOfLiveGroup]).await?;
         self.expect_gone(clients, &[Item::DeletedKey]).await
     }
 
-    /// Both producers write, and the group's member reads and commits.
+    /// Has both producers write, and waits until the group's member has read and committed.
     async fn use_clients(&mut self, clients: &mut IdleClients) -> Result<(), Violation> {
         self.retry("a transaction", async || clients.write_transaction().await).await?;
         let offset =
@@ -134,7 +137,7 @@ impl Run<'_> {
         self.retry("the idle group", async || clients.has_consumed(offset).await).await
     }
 
-    async fn expect_kept(&mut self, clients: &IdleClients, items: &[Item]) -> Result<(), Violation> {
+    async fn expect_retained(&mut self, clients: &IdleClients, items: &[Item]) -> Result<(), Violation> {
         for &item in items {
             if !self.retry(&format!("looking for {item:?}"), async || clients.finds(item).await).await? {
                 return Err(self.report("EXPIRED EARLY", "the cluster lacks", &format!("{item:?}")));
@@ -157,7 +160,7 @@ impl Run<'_> {
     }
 
     /// Makes `node` the leader of each of the week's topics that it has a replica of, so that clients read that replica.
-    async fn let_lead(&mut self, clients: &IdleClients, node: i32) -> Result<(), Violation> {
+    async fn make_leader(&mut self, clients: &IdleClients, node: i32) -> Result<(), Violation> {
         let deadline = self.world.elapsed() + HEAL;
         for topic in TOPICS {
             while let Some(partition) = self.partition_of(topic)
@@ -176,7 +179,8 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Returns one of the table's brokers, unless the quorum or a partition needs each of them.
+    /// Picks a broker with a replica of the compacted topic that can be down for the week. Returns `None` if
+    /// the quorum or a partition needs each of them.
     fn spare_node(&self, drawn: u64) -> Option<i32> {
         let view = self.newest_view()?;
         let raised = self.plan.events.iter().filter_map(|event| match event.fault {
@@ -203,7 +207,8 @@ impl Run<'_> {
         view.image.topic(topic)?.partitions.first().cloned()
     }
 
-    /// Why the cluster does not serve the week's clients with all replicas but those of the node that is `away`.
+    /// Returns why the cluster is unhealthy, if it is. It is healthy if every partition of the week's clients
+    /// has a leader, and exactly the replicas that are not on the node `away` are in sync.
     fn disturbance(&self, away: Option<i32>) -> Option<String> {
         let views = self.cluster.quorum();
         // The metadata shows a crashed broker as in sync until its session ends, and says nothing of a dedicated controller.
@@ -225,8 +230,8 @@ impl Run<'_> {
         ))
     }
 
-    /// Waits until the cluster has served for [`CALM`] without a break.
-    async fn calm_down(&mut self, away: Option<i32>) -> Result<(), Violation> {
+    /// Waits until the cluster has been healthy for [`CALM`] without interruption.
+    async fn await_healthy(&mut self, away: Option<i32>) -> Result<(), Violation> {
         let deadline = self.world.elapsed() + HEAL;
         let mut since = self.world.elapsed();
         while self.world.elapsed() < since + CALM {
@@ -252,7 +257,7 @@ impl Run<'_> {
             let why = match until(self.world.sleep(HEAL), step()).await {
                 Some(Ok(result)) => return Ok(result),
                 Some(Err(why)) => why,
-                None => "it does not end".to_owned(),
+                None => "it timed out".to_owned(),
             };
             if self.world.elapsed() > deadline {
                 return Err(self.report("STUCK", &format!("{what} fails"), &why));
@@ -261,10 +266,11 @@ impl Run<'_> {
         }
     }
 
-    /// Lets time pass, starts the processes that have ended, and returns an ERROR line that nothing excuses.
+    /// Sleeps for `time`, restarts the processes that have exited, and fails if an unexpected ERROR line was
+    /// logged.
     async fn supervise(&mut self, time: Duration) -> Result<(), Violation> {
         self.world.sleep(time).await;
-        self.nemesis().start_again().await;
+        self.nemesis().restart_exited().await;
         self.checker.watch.lock().errors.unexpected.take().map_or(Ok(()), Err)
     }
 

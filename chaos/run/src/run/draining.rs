@@ -11,7 +11,7 @@ use ottla_chaos_check::Violation;
 const READER: &str = "queue-reader";
 
 impl Run<'_> {
-    /// Once the faults are over, the workers finish every record.
+    /// Waits until the workers have finished every record, after the faults are over.
     pub(super) async fn drain_queue(&mut self) -> Result<(), Violation> {
         let Some(queue) = self.checker.queue.as_ref().map(|run| run.queue.clone()) else { return Ok(()) };
         // An unclean election may leave a transaction open for ever.
@@ -28,7 +28,8 @@ impl Run<'_> {
     /// Reads the final state of the queue, and returns the violations of its completion.
     pub(super) async fn check_queue(&mut self) -> Result<Vec<Violation>, Violation> {
         let Some(run) = &self.checker.queue else { return Ok(Vec::new()) };
-        // A leader may go on with dead letters during the reading, so what it finishes from now on does not count.
+        // A leader may keep writing dead letters during the read, so records that it finishes from now on do
+        // not count.
         let evidence = run.evidence.clone();
         let (env, (sender, result)) = (self.world.boot(READER), slot());
         let is_compacted = self.plan.shared.is_some_and(|shared| shared.compact);

@@ -1,4 +1,4 @@
-//! Carries a plan out: nodes, clients, what goes wrong, and what must hold meanwhile and in the end.
+//! Executes a plan: starts nodes and clients, injects faults, and runs the continuous and the final checks.
 
 mod assertion;
 mod days;
@@ -25,7 +25,7 @@ use ottla_sim::{Crash, World, trace::Lines};
 use self::{
     monitor::Monitor,
     scenario::{Counts, ScenarioRun, Workload},
-    verdict::{gravity, is_late},
+    verdict::{is_late, severity_rank},
 };
 use crate::{
     check::Misplaced,
@@ -54,19 +54,23 @@ pub use self::{
 };
 pub use crate::{cluster::recorder::Observed, common::spent::Spent, faults::action::FAULT_NAMES};
 
-/// How often the invariants are looked at.
+/// How often the invariants are checked.
 pub const LOOK: Duration = Duration::from_millis(10);
 
-/// Runs a plan; the last `keep` lines of the trace are kept. A broken assertion of the code under test is a violation like
-/// others; only the trace is told of such a run.
+/// Runs a plan, and retains the last `keep` lines of its trace.
+///
+/// A failed assertion in the code under test is reported as a violation. The verdict of such a run has the
+/// trace, but no statistics.
 ///
 /// # Panics
-/// The plan does not [fit together](Plan::validate), or is of a [scenario](Plan::scenario): that needs its [`Workload`].
+/// The plan is [invalid](Plan::validate), or names a [scenario](Plan::scenario), which needs its
+/// [`Workload`].
 pub fn run(plan: &Plan, keep: usize) -> Verdict {
     run_observed(plan, keep, Recorder::default(), None).0
 }
 
-/// Runs a plan, keeps its whole trace, and observes its replicas and clients. The run stays the same.
+/// Runs a plan, retains its whole trace, and records its replicas and clients. Recording does not change the
+/// run.
 ///
 /// # Panics
 /// As [`run`].
@@ -82,14 +86,14 @@ fn run_observed(
     recorder: Recorder,
     workload: Option<Workload>,
 ) -> (Verdict, Counts) {
-    plan.validate().expect("a plan that fits together");
+    plan.validate().expect("the plan is valid");
     assert!(
         plan.scenario().is_some() == workload.is_some(),
-        "a plan has a workload if, and only if, it is of a scenario: run it with `ottla_chaos::run`"
+        "a plan needs a workload exactly when it names a scenario: run it with `ottla_chaos::run`"
     );
     let (seed, mut plan, lines) = (plan.seed, plan.clone(), Lines::last(keep));
     plan.settings.splice(..0, workload.iter().flat_map(|workload| workload.settings.clone()));
-    let judged = simulate(seed, &lines, move |world| async move {
+    let result = simulate(seed, &lines, move |world| async move {
         let began = spent::now();
         plan.rules.iter().flat_map(|rule| rule.bugs()).for_each(|bug| planted::enable_on_thread(bug));
         let plan = Spec::of(plan);
@@ -105,13 +109,14 @@ fn run_observed(
         run.violations.extend(end.err());
         let may_lose = run.checker.elections().affects_shared() && plan.oracle == Oracle::Promise;
         run.violations.extend(run.checker.queue.as_ref().and_then(|queue| queue.check_deliveries(may_lose)));
-        // Among losses, one with an acknowledged offset comes first: a report can follow that record.
+        // Among losses, one with an acknowledged offset comes first, because a report can trace that record.
         run.violations.sort_by_key(|text| {
-            (gravity(text), text.location.offsets.is_empty() || text.location.records.is_empty())
+            (severity_rank(text), text.location.offsets.is_empty() || text.location.records.is_empty())
         });
-        // What a wrong decision has led to is graver than the decision.
+        // Wrong decisions come last, because their consequences are more severe than the decisions
+        // themselves.
         run.violations.extend(run.checker.watch.lock().findings.take());
-        // The world ends every node after this.
+        // The world stops every node after this, which does not belong in the journal.
         run.cluster.recorder.stop();
         let (trace_hash, events) = world.trace_hash();
         let (counts, mut probes) = run.scenario.as_ref().map(ScenarioRun::results).unwrap_or_default();
@@ -148,7 +153,7 @@ fn run_observed(
         };
         (verdict, counts)
     });
-    judged.unwrap_or_else(|violation| {
+    result.unwrap_or_else(|violation| {
         let violation = Violation::new(violation);
         let trace = lines.to_vec().into_iter().map(with_api_name).collect();
         let (trace_hash, events, simulated) = lines.reached();
@@ -174,11 +179,11 @@ struct Stats {
     events_under_load: u64,
     /// The time that has passed in leaps of the clocks.
     leaps: Duration,
-    /// No broker could be away for the idle week, although the plan says so.
+    /// The plan asks for a broker to be down during the idle week, but none could be spared.
     lacks_spare: bool,
 }
 
-/// A plan that is being carried out.
+/// A plan that is being executed.
 struct Run<'a> {
     world: &'a World,
     plan: &'a Spec,
@@ -244,7 +249,7 @@ impl<'a> Run<'a> {
 
     async fn carry_out(&mut self) -> Result<(), Violation> {
         let (world, plan) = (self.world, self.plan);
-        self.nemesis().set_trap();
+        self.nemesis().arm_event_fault();
         world.set_link_faults(links(plan));
         world.set_cores(plan.machine.cores);
         if plan.machine.cold_reads {
@@ -272,16 +277,17 @@ impl<'a> Run<'a> {
             .map(Store::outage_end)
             .fold(Duration::from_secs(plan.seconds), Duration::max);
         loop {
-            // An action may add to the timeline, and a step during one may have met its fault.
-            self.nemesis().spring();
+            // An action may add to the timeline, and a fault may have triggered on a node's step during the
+            // last action.
+            self.nemesis().complete_triggered();
             match self.faults.timeline.front().map(|(at, _)| *at) {
                 Some(at) if at <= world.elapsed() => {
-                    let (_, action) = self.faults.timeline.pop_front().expect("it was seen");
+                    let (_, action) = self.faults.timeline.pop_front().expect("the timeline is not empty");
                     self.act(action).await;
                 }
                 Some(at) => self.watch_until(at).await?,
                 None if world.elapsed() < end => self.watch_until(end).await?,
-                None if !self.scenario_goes_on() && self.faults.chain.is_over() => break,
+                None if !self.scenario_may_inject() && self.faults.chain.is_over() => break,
                 None => self.watch_until(world.elapsed() + LOOK).await?,
             }
         }
@@ -291,23 +297,23 @@ impl<'a> Run<'a> {
             return Ok(self.recover_scenario().await?);
         }
         let progress = self.checker.progress();
-        let serves = self.serves_again().await;
-        self.goes_on_late(serves)?;
+        let serves = self.await_service().await;
+        self.continue_if_late(serves)?;
         self.recover_scenario().await?;
         let settled = self.settle_group().await;
-        self.goes_on_late(settled)?;
+        self.continue_if_late(settled)?;
         if self.violations.is_empty() {
-            let caught_up = self.catches_up(&progress).await;
-            self.goes_on_late(caught_up)?;
+            let caught_up = self.await_catch_up(&progress).await;
+            self.continue_if_late(caught_up)?;
         }
         if self.violations.is_empty() {
             let drained = self.drain_queue().await;
-            self.goes_on_late(drained)?;
+            self.continue_if_late(drained)?;
         }
         self.workers.iter_mut().for_each(Supervisor::stop);
         stop.store(true, Ordering::Relaxed);
         self.watch_until(world.elapsed() + Duration::from_millis(500)).await?;
-        // The clients end first: what they would send again is no part of what is judged.
+        // Stop the clients first, because their later retries are not part of the checked history.
         for client in self.clients.names() {
             world.crash(&client, Crash::Process).await;
         }
@@ -332,7 +338,7 @@ impl<'a> Run<'a> {
         self.violations.extend(read.unreadable.clone().map(Violation::new));
         self.finish_scenario().await?;
 
-        // Where a leader may lack what was committed, nothing is promised of transactions.
+        // Transactions have no guarantees if an elected leader may lack committed records.
         if 0 < plan.writers()
             && (!self.checker.elections().affects_writers() || plan.oracle == Oracle::Everything)
         {
@@ -344,13 +350,13 @@ impl<'a> Run<'a> {
                     "STUCK: committed records cannot be copied within three minutes",
                 )
                 .await?;
-            let judged =
+            let result =
                 found.and_then(|found| transactions::check::check(&self.clients.transactions.lock(), &found));
-            self.violations.extend(judged.err());
+            self.violations.extend(result.err());
         }
         let of_queue = self.check_queue().await?;
         self.violations.extend(of_queue);
-        // The last restart may have let a node lead whose clock is wrong.
+        // The final restart may have given leadership to a node whose clock is wrong.
         self.checker.note_clocks(&self.cluster);
         if plan.oracle == Oracle::Promise {
             self.violations.extend(self.checker.models.finish().err());
@@ -380,28 +386,30 @@ impl<'a> Run<'a> {
         world.remark("plan", format_args!("end: restarts all nodes"));
         self.cluster.record("plan", Fact::FinalRestart);
         self.cluster.outages.is_final_restart = self.violations.is_empty();
-        // Cut the power where records are promised to be on disk: all data on no medium is lost.
+        // If the configuration flushes every record, cut the power, so that all data which is not durable is
+        // lost.
         let how = if plan.flush == Flush::Each { Crash::Power } else { Crash::Process };
         for node in 1..=plan.nodes {
             self.nemesis().down(node, how).await;
         }
         let found = self.checker.found.take();
-        self.goes_on(found.map_or(Ok(()), Err))?;
+        self.stop_or_continue(found.map_or(Ok(()), Err))?;
         (1..=plan.nodes).for_each(|node| self.cluster.boot(node));
         Ok(())
     }
 
-    /// Notes that the cluster did not serve in time, and goes on: the records may show something graver.
-    fn goes_on_late(&mut self, result: Result<(), Violation>) -> Result<(), Violation> {
+    /// Records a liveness violation and continues, because the records may reveal a more severe one. Any
+    /// other violation goes to `stop_or_continue`.
+    fn continue_if_late(&mut self, result: Result<(), Violation>) -> Result<(), Violation> {
         if result.as_ref().is_err_and(|violation| !is_late(violation)) {
-            return self.goes_on(result);
+            return self.stop_or_continue(result);
         }
         self.violations.extend(result.err().map(|violation| violation.at(self.world.elapsed())));
         Ok(())
     }
 
-    /// Ends the run at a broken promise. With [`Oracle::Everything`] the run notes the violation and goes on.
-    fn goes_on(&mut self, result: Result<(), Violation>) -> Result<(), Violation> {
+    /// Ends the run at a violation. With [`Oracle::Everything`], records the violation and continues instead.
+    fn stop_or_continue(&mut self, result: Result<(), Violation>) -> Result<(), Violation> {
         match self.plan.oracle {
             Oracle::Promise => result,
             Oracle::Everything => {

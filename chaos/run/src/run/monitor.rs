@@ -34,17 +34,17 @@ type PendingSync = (String, Vec<Arc<str>>);
 pub(super) struct Monitor {
     watch: SharedWatch,
     aims: SharedAims,
-    /// When the pending sync of these files of a node began. Only a journal needs that.
+    /// The start times of the pending syncs, by node and files. Only the journal needs them.
     syncs: Mutex<BTreeMap<PendingSync, Vec<Duration>>>,
     recorder: Recorder,
     /// The brokers and their connections, for the journal.
     brokers: Brokers,
     wire: Mutex<Wire>,
-    /// A scenario has peers or processes, at which faults can be aimed.
-    has_further_nodes: bool,
+    /// A scenario has peers or processes, which faults can also target.
+    has_extra_nodes: bool,
 }
 
-/// Calls `visit` with the steps of a plan that a step of the world stands for.
+/// Calls `visit` with each plan step that corresponds to a step of the world.
 fn named_steps(step: Step<'_>, mut visit: impl FnMut(plan::Step)) {
     match step {
         Step::Write { path, .. } => visit(plan::Step::Write(File::of(path))),
@@ -78,11 +78,11 @@ impl Monitor {
             recorder,
             brokers: Brokers::new(cluster.nodes.iter().map(|node| &node.served)),
             wire: Mutex::default(),
-            has_further_nodes: plan.nodes < plan.hosts(),
+            has_extra_nodes: plan.nodes < plan.hosts(),
         }
     }
 
-    /// Lets the faults strike that wait for this step of a node.
+    /// Triggers the faults that wait for this step of a node.
     fn aim(&self, watch: &mut Watch, world: &World, (node, name): (usize, &str), step: Step<'_>) {
         named_steps(step, |step| {
             if matches!(step, plan::Step::Truncate(_) | plan::Step::Rename(_) | plan::Step::Remove(_)) {
@@ -153,7 +153,8 @@ impl Monitor {
         self.recorder.record(now, node, || fact);
     }
 
-    /// Adds the messages that a segment completes to the journal, after the state in which their sender has decided on them.
+    /// Adds the messages that a TCP segment completes to the journal. The sender's state is sampled first, so
+    /// that the journal shows the state that led to them.
     fn record_segment(&self, now: Duration, from: &str, segment: Segment<'_>) {
         if let Some(node) = broker(from) {
             self.brokers.with(node, |running| self.recorder.sample(now, node, running));
@@ -174,10 +175,10 @@ impl Monitor {
         });
     }
 
-    /// Takes in a step of a node, or of one of its disks.
+    /// Processes a step of a node, or of one of its disks.
     fn take_step(&self, world: &World, name: &str, disk: Option<&Arc<str>>, step: Step<'_>) {
         let node = broker(name);
-        if node.is_none() && !self.recorder.is_on() && !self.has_further_nodes {
+        if node.is_none() && !self.recorder.is_on() && !self.has_extra_nodes {
             return;
         }
         let (now, watch) = (world.elapsed(), &mut *self.watch.lock());
@@ -243,7 +244,7 @@ impl Observer for Monitor {
         }
         let Some((point, time)) = self.aims.lock().stall(world, node, point) else { return Duration::ZERO };
         watch.probes.reach(Probe::Stalled(point), world.elapsed());
-        // To the broker, a flusher that is held is a disk that hangs.
+        // To the broker, a stalled flusher looks like a hung disk.
         if let (Point::Synced, Some(number)) = (point, number) {
             watch.excuses.disks.afflict(number, Ailment::HungDisk, world.elapsed() + time);
         }

@@ -7,7 +7,8 @@ use crate::common::spent;
 use ottla_chaos_check::Violation;
 
 impl Run<'_> {
-    /// Watches the cluster until a task has its result, or for so many seconds: then the result is the violation `late`.
+    /// Keeps checking the cluster until a task has its result. After `seconds`, the result is the violation
+    /// `late`.
     pub(super) async fn await_result<T>(
         &mut self,
         mut result: impl FnMut() -> Option<Result<T, String>>,
@@ -27,28 +28,29 @@ impl Run<'_> {
     pub(super) fn look(&mut self) -> Result<(), Violation> {
         self.nemesis().update_state();
         let found = self.checker.found.take();
-        self.goes_on(found.map_or(Ok(()), Err))?;
+        self.stop_or_continue(found.map_or(Ok(()), Err))?;
         self.checker.check_cluster(&self.cluster)?;
         self.check_scenario().map_err(Violation::new)
     }
 
-    /// Lets time pass until then, or until something is to be done; looks at the invariants all the while.
+    /// Advances time until `at`, or until the next action is due, and checks the invariants after each step.
     pub(super) async fn watch_until(&mut self, at: Duration) -> Result<(), Violation> {
         while self.world.elapsed() < at {
             if self.faults.timeline.front().is_some_and(|(at, _)| *at <= self.world.elapsed()) {
                 break;
             }
-            // A vote that is told before it is on disk is there some milliseconds later.
+            // A vote that is granted before it is durable reaches the disk within milliseconds, so a
+            // `SplitVote` fault needs finer steps to crash the voter in between.
             let step = if self.cluster.outages.split.is_some() { Duration::from_millis(1) } else { LOOK };
             self.world.sleep((at - self.world.elapsed()).min(step)).await;
             let before = spent::now();
             let looked = self.look();
             self.checker.spent.invariants += spent::now() - before;
             looked.map_err(|violation| violation.at(self.world.elapsed()))?;
-            self.nemesis().spring();
+            self.nemesis().complete_triggered();
             self.nemesis().advance_script();
-            self.nemesis().start_again().await;
-            self.nemesis().ask_again().await;
+            self.nemesis().restart_exited().await;
+            self.nemesis().advance_split_vote().await;
             self.nemesis().advance_chain().await;
             self.serve_scenario().await;
             self.nemesis().advance_store();

@@ -15,16 +15,19 @@ use crate::{
 };
 use ottla_chaos_check::Violation;
 
-/// The time to serve again where that is not promised. A cluster that is stuck then mostly stays so.
+/// The recovery time under `Oracle::Everything`, where recovery is not guaranteed. A cluster that is still
+/// stuck by then usually stays stuck.
 const HEAL_SOON: Duration = Duration::from_secs(15);
 
-/// The reasons that a violation names.
-const TOLD_REASONS: usize = 4;
+/// The number of reasons that a violation lists before it abbreviates the rest.
+const REASONS_MAX: usize = 4;
 
 impl Run<'_> {
-    /// Once faults are over, every partition has a leader, the preferred one where they are let lead again, and all
-    /// replicas in sync, and every client goes on.
-    pub(super) async fn serves_again(&mut self) -> Result<(), Violation> {
+    /// Waits until the cluster serves again after the faults.
+    ///
+    /// Every partition must have a leader (the preferred one, if leaders are rebalanced) and all replicas in
+    /// sync, and every client must make progress.
+    pub(super) async fn await_service(&mut self) -> Result<(), Violation> {
         // No leader is replaced before its session has ended.
         let soon = HEAL_SOON.max(Duration::from_millis(self.plan.session_ms + 5_000));
         let within = if self.plan.oracle == Oracle::Everything { soon } else { HEAL };
@@ -33,7 +36,7 @@ impl Run<'_> {
         loop {
             self.watch_until(self.world.elapsed() + Duration::from_millis(100)).await?;
             let mut missing = self.checker.missing(&self.cluster, &marks);
-            // A fault lasts until the syncs, tasks and messages that it has held up go on.
+            // A fault lasts until the syncs, tasks and messages that it has delayed resume.
             let delays_end = self.faults.aims.lock().delays_end();
             let faults_end = healed_at.max(self.cluster.outages.slow_syncs_end()).max(delays_end);
             // A node whose sync still hangs seems healthy until it gives up its leadership.
@@ -41,8 +44,8 @@ impl Run<'_> {
                 return Ok(());
             }
             if faults_end + within < self.world.elapsed() {
-                if TOLD_REASONS + 1 < missing.len() {
-                    let more = missing.split_off(TOLD_REASONS).len();
+                if REASONS_MAX + 1 < missing.len() {
+                    let more = missing.split_off(REASONS_MAX).len();
                     missing.push(format!("and {more} more"));
                 }
                 return Err(format!("STUCK: {within:?} after the last fault {}", missing.join("; ")).into());
@@ -50,7 +53,8 @@ impl Run<'_> {
         }
     }
 
-    /// Once faults have stopped, the group becomes stable within its time-outs.
+    /// Waits until the group is stable, which must happen within its timeouts once faults have stopped. Then
+    /// compares each coordinator with its log.
     pub(super) async fn settle_group(&mut self) -> Result<(), Violation> {
         if self.plan.members.is_empty() {
             return Ok(());
@@ -66,17 +70,17 @@ impl Run<'_> {
             self.watch_until(self.world.elapsed() + Duration::from_millis(100)).await?;
         }
         for node in self.plan.brokers().filter(|node| self.cluster.is_member(*node)) {
-            self.replays(node).await?;
+            self.verify_group_replay(node).await?;
         }
         Ok(())
     }
 
-    /// The coordinators of a node are the replay of their logs.
-    async fn replays(&self, node: usize) -> Result<(), Violation> {
+    /// Checks that the state of a node's group coordinators equals the replay of their logs.
+    async fn verify_group_replay(&self, node: usize) -> Result<(), Violation> {
         let (result, mut taken) = slot();
         let (served, world) = (self.cluster.nodes[node].served.clone(), self.world);
         world.spawn(&name(node), async move {
-            // The node is put back before anything else looks for it.
+            // The broker is taken out of its slot for the call, and put back before anything else needs it.
             let running = served.lock().take();
             let verdict = match &running {
                 Some(running) => running.verify_groups().await,
@@ -95,8 +99,9 @@ impl Run<'_> {
         Err("STUCK: the coordinators cannot be compared with their logs".into())
     }
 
-    /// Waits until all has caught up. `progress` is that of the clients at the last fault.
-    pub(super) async fn catches_up(&mut self, progress: &BTreeMap<String, u64>) -> Result<(), Violation> {
+    /// Waits until all clients and nodes have caught up. `progress` is the clients' progress at the last
+    /// fault.
+    pub(super) async fn await_catch_up(&mut self, progress: &BTreeMap<String, u64>) -> Result<(), Violation> {
         if self.plan.oracle == Oracle::Everything {
             return Ok(());
         }

@@ -17,13 +17,14 @@ use crate::{
     workloads::tiering::restored::{NODE, restore_node, start_and_read},
 };
 
-/// Nodes are idle, so they are looked at less often.
+/// The polling interval. The nodes are idle by now, so they are checked less often.
 const STEP: Duration = Duration::from_millis(200);
 
-/// A request that began during an outage, and the pause after its failure.
+/// Enough time for a request that began during an outage to fail, and for the backoff after it.
 const RECOVERY: Duration = Duration::from_secs(100);
 
-/// A leader sweeps again two minutes after a failure, and a broker waits for those with lower ids before it deletes a topic.
+/// Enough time to collect garbage. A leader sweeps again two minutes after a failure, and a broker waits for
+/// those with lower ids before it deletes a topic.
 const COLLECTION: Duration = Duration::from_secs(400);
 
 impl<'a> Run<'a> {
@@ -37,7 +38,7 @@ impl<'a> Run<'a> {
         if let Some(what) = self.wait_for_none(within, Checker::not_uploaded).await? {
             return Err(format!("TIER-6: {within:?} after the last record, the bucket lacks {what}").into());
         }
-        // Nothing expires by a clock that is not trusted.
+        // A broker expires nothing while it does not trust its clock.
         if plan.awaits_garbage && !self.checker.watch.lock().excuses.clocks.was_any_wrong() {
             let retention_ms =
                 self.plan.retained_ms.max(self.plan.shared.map_or(0, |shared| shared.retained_ms));
@@ -51,7 +52,7 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    /// Returns what `find` still finds after that time.
+    /// Waits until `find` returns `None`, for at most `within`. Returns its last result.
     async fn wait_for_none(
         &mut self,
         within: Duration,
@@ -65,11 +66,11 @@ impl<'a> Run<'a> {
             }
             self.world.sleep(STEP).await;
             self.look()?;
-            self.nemesis().start_again().await;
+            self.nemesis().restart_exited().await;
         }
     }
 
-    /// Ends all nodes, and checks the restored cluster. Returns the violation.
+    /// Stops all nodes, restores a cluster from the bucket, and checks it. Returns the violation, if any.
     pub(super) async fn check_restore(&mut self) -> Result<Option<Violation>, Violation> {
         let is_checked = self.plan.oracle == Oracle::Promise && self.violations.is_empty();
         let Some(run) = self.checker.tiering.as_mut().filter(|_| is_checked) else { return Ok(None) };

@@ -15,27 +15,27 @@ use crate::{
 /// The result of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Verdict {
-    /// The gravest violation, if there is one.
+    /// The most severe violation, if there is one.
     pub violation: Option<Violation>,
-    /// All of them, the first of each kind and the gravest first. A broken invariant ends a run.
+    /// The first violation of each kind, the most severe first. A broken invariant ends a run.
     pub violations: Vec<Violation>,
-    /// An assertion has ended the run before its records were judged.
+    /// A failed assertion ended the run before its records were checked.
     pub has_panicked: bool,
     /// The trace's hash.
     pub trace_hash: u64,
-    /// Events of the trace.
+    /// The number of events in the trace.
     pub events: u64,
-    /// Events of the trace until the faults end.
+    /// The number of events in the trace before the faults ended.
     pub events_under_load: u64,
-    /// Acknowledgements.
+    /// The number of acknowledged records.
     pub acknowledged: u64,
     /// The longest time in which a producer got no acknowledgement.
     pub silence: Duration,
     /// When the last producer got its first acknowledgement; `None` if one never did.
     pub served_at: Option<Duration>,
-    /// Records that are stored again or out of their order, whether or not their producer is idempotent.
+    /// Records that are duplicated or reordered, whether or not their producer is idempotent.
     pub misplaced: Misplaced,
-    /// Records that readers and members were given.
+    /// The number of records that readers, group members and queue workers received.
     pub read: u64,
     /// Simulated time, without the leaps of an idle week.
     pub simulated: Duration,
@@ -45,31 +45,32 @@ pub struct Verdict {
     pub groups: GroupStats,
     /// Counts from the history of the group's members.
     pub seen: Seen,
-    /// The nodes that aimed faults found, by time.
+    /// The nodes that aimed faults hit, in time order.
     pub hit: Vec<usize>,
-    /// The faults that found nobody, in words.
+    /// Descriptions of the faults that found no target.
     pub missed: Vec<String>,
-    /// Faults that did less harm than the plan says, since no promise covers them (the oracle `Promise`).
+    /// The number of faults that were weakened because no guarantee covers them (under the oracle `Promise`).
     pub softened: u64,
     /// The operator's steps and the idle week, if they were skipped or not completed, each with the reason.
     pub incomplete: Vec<String>,
-    /// The situations that the code under test has reached, by the faults at the time ([`super::FAULT_NAMES`]).
+    /// The coverage probes that the code under test has reached, by the faults active at the time
+    /// ([`super::FAULT_NAMES`]).
     pub reached: Reached,
     /// The finer coverage probes that the run has reached, each with the first time.
     pub probes: BTreeMap<String, Duration>,
-    /// For how long its faults have relaxed checks.
+    /// How long the run's faults have relaxed checks.
     pub excused: Excused,
-    /// The logs whose model was dropped, because the observed writes did not show what was committed. Only the histories and the
-    /// invariants have judged them from then on.
+    /// The logs whose model was dropped, because the observed writes did not show what was committed. From
+    /// then on, only the history checks and the invariants covered them.
     pub unmodelled: Vec<String>,
-    /// The run's real time, by its uses.
+    /// The real time that the run took, by activity.
     pub spent: Spent,
     /// The last lines of the trace.
     pub trace: Vec<String>,
 }
 
 impl Verdict {
-    /// The checks that the run has relaxed, in words. All others were in force throughout.
+    /// Describes the checks that the run has relaxed. All others were enforced throughout.
     pub fn relaxed(&self) -> impl Iterator<Item = &str> {
         self.probes.keys().filter_map(|probe| probe.strip_prefix(PROBE_PREFIX))
     }
@@ -99,8 +100,9 @@ pub(super) fn is_late(violation: &str) -> bool {
     matches!(violation.split(':').next(), Some("UNREADABLE" | "STUCK" | "UNSTABLE" | "UNSERVED"))
 }
 
-/// The place of a violation among others: a broken invariant, which causes the rest; a loss; a wrong record; a late one.
-pub(super) fn gravity(violation: &str) -> usize {
+/// Ranks a violation, the most severe first: a broken invariant, which causes the others; a loss; a wrong
+/// record; a missed deadline.
+pub(super) fn severity_rank(violation: &str) -> usize {
     match violation.split(':').next().unwrap_or_default() {
         _ if is_invariant(violation) => 0,
         "LOST" | "READ AND LOST" | "CHANGED" | "REMOVED" | "COMMIT LOST" | "TORN" | "MISSED" | "SKIPPED" => 1,

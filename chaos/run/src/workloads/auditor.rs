@@ -1,4 +1,4 @@
-//! A client that asks any replica for records and offsets, at random places and with random limits.
+//! A client that queries any replica for records and offsets, at random offsets and with random limits.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -32,11 +32,12 @@ use ottla_sim::SimEnv;
 use super::{notebook::Notebook, operator::SIDE_TOPIC, target::Target};
 use crate::plan::Topic;
 
-/// The metadata is used for so many questions. Outdated metadata leads to former leaders, which is wanted.
-const QUESTIONS: usize = 20;
+/// The number of requests between two metadata refreshes. Stale metadata leads to former leaders, which is
+/// intended.
+const REQUESTS_PER_REFRESH: usize = 20;
 const PAUSE: Duration = Duration::from_millis(40);
-/// A node that does not respond is not waited for longer, beyond the time that slow links take.
-const PATIENCE: Duration = Duration::from_millis(700);
+/// How long to wait for a response, in addition to the latency of slow links.
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(700);
 /// How long a fetch waits for remote records.
 const REMOTE_WAIT_MS: i32 = 200;
 
@@ -51,7 +52,7 @@ struct Replica {
     rack: Str,
 }
 
-/// What earlier responses have shown of a partition.
+/// What earlier responses have shown about a partition.
 #[derive(Clone, Copy, Default)]
 struct Known {
     start: i64,
@@ -64,11 +65,11 @@ struct Auditor {
     notebook: Notebook,
     connections: BTreeMap<usize, Arc<Connection<SimEnv>>>,
     known: BTreeMap<(Str, i32), Known>,
-    /// A response has no records while they are on their way from the object store.
+    /// With tiering, a response has no records while they are being read from the object store.
     is_tiered: bool,
 }
 
-/// Asks until its node goes down.
+/// Sends random queries until its node goes down.
 pub(crate) async fn audit(env: SimEnv, to: Target, notebook: Notebook) {
     let client = Client::new(env.clone(), to.client_config());
     let is_tiered = to.tiering.is_some();
@@ -76,11 +77,12 @@ pub(crate) async fn audit(env: SimEnv, to: Target, notebook: Notebook) {
         Auditor { client, notebook, connections: BTreeMap::new(), known: BTreeMap::new(), is_tiered };
     loop {
         let metadata = auditor.client.describe_topics(None).await.unwrap_or_default();
-        for _ in 0..QUESTIONS {
+        for _ in 0..REQUESTS_PER_REFRESH {
             env.sleep(PAUSE).await;
-            let is_fetch = auditor.draw(3) != 0;
+            let is_fetch = auditor.random_below(3) != 0;
             let Some(replica) = auditor.choose(&metadata, is_fetch) else { continue };
-            let asked = until(env.sleep(PATIENCE + 6 * to.latency), auditor.ask(&replica, is_fetch)).await;
+            let asked =
+                until(env.sleep(RESPONSE_TIMEOUT + 6 * to.latency), auditor.ask(&replica, is_fetch)).await;
             match asked {
                 Some(Ok(response)) => {
                     auditor.notebook.received(&replica.topic, replica.index, Some(replica.node), response);
@@ -96,7 +98,7 @@ pub(crate) async fn audit(env: SimEnv, to: Target, notebook: Notebook) {
 }
 
 impl Auditor {
-    fn draw(&self, below: usize) -> usize {
+    fn random_below(&self, below: usize) -> usize {
         (self.client.env().random_u64() % below.max(1) as u64) as usize
     }
 
@@ -106,10 +108,10 @@ impl Auditor {
         let lasting = named.filter(|(name, _)| !name.starts_with(SIDE_TOPIC));
         let weight = |name: &str| if name == Topic::Shared.name() { 6 } else { 1 };
         let topics: Vec<_> = lasting.flat_map(|named| std::iter::repeat_n(named, weight(named.0))).collect();
-        let (name, topic) = *topics.get(self.draw(topics.len()))?;
-        let partition = topic.partitions.get(self.draw(topic.partitions.len()))?;
-        let node = match is_fetch && self.draw(2) == 0 {
-            true => *partition.replica_nodes.get(self.draw(partition.replica_nodes.len()))?,
+        let (name, topic) = *topics.get(self.random_below(topics.len()))?;
+        let partition = topic.partitions.get(self.random_below(topic.partitions.len()))?;
+        let node = match is_fetch && self.random_below(2) == 0 {
+            true => *partition.replica_nodes.get(self.random_below(partition.replica_nodes.len()))?,
             false => partition.leader_id,
         };
         let broker = metadata.brokers.iter().find(|broker| broker.node_id == node)?;
@@ -134,7 +136,8 @@ impl Auditor {
         let mut known = self.known.get(&place).copied().unwrap_or_default();
         if is_fetch {
             let fetched = self.fetch(&connection, replica, known).await;
-            // A position that retention has passed would be refused for ever.
+            // After a failure, move the start forward: an offset below the log start would be refused for
+            // ever.
             known.start = if fetched.is_ok() { known.start } else { (known.start + known.end) / 2 };
             if let Ok(fetched) = &fetched {
                 let last = batches(&fetched.records)
@@ -152,9 +155,9 @@ impl Auditor {
         }
         let end = list_offset(&connection, replica, -1).await?;
         self.known.insert(place, Known { end, ..known });
-        let timestamp = match self.draw(8) {
+        let timestamp = match self.random_below(8) {
             0 | 1 => {
-                let epoch = self.draw(replica.epoch.max(0) as usize + 1) as i32;
+                let epoch = self.random_below(replica.epoch.max(0) as usize + 1) as i32;
                 return Ok(Response::EpochEnd {
                     epoch,
                     end,
@@ -162,7 +165,7 @@ impl Auditor {
                 });
             }
             2 => -3,
-            _ => (known.timestamp + [-200, -1, 0, 0, 1, 200][self.draw(6)]).max(0),
+            _ => (known.timestamp + [-200, -1, 0, 0, 1, 200][self.random_below(6)]).max(0),
         };
         Ok(Response::Found { timestamp, end, offset: list_offset(&connection, replica, timestamp).await? })
     }
@@ -173,18 +176,18 @@ impl Auditor {
         replica: &Replica,
         known: Known,
     ) -> Result<Fetched, ClientError> {
-        let from = match self.draw(4) {
+        let from = match self.random_below(4) {
             0 => known.start,
-            1 => known.end - self.draw(4) as i64,
-            _ => known.start + self.draw((known.end - known.start).max(0) as usize) as i64,
+            1 => known.end - self.random_below(4) as i64,
+            _ => known.start + self.random_below((known.end - known.start).max(0) as usize) as i64,
         };
-        let (from, is_stable) = (from.max(0), self.draw(2) == 0);
+        let (from, is_stable) = (from.max(0), self.random_below(2) == 0);
         let partition = FetchPartition {
             partition: replica.index,
             current_leader_epoch: -1,
             fetch_offset: from,
             last_fetched_epoch: -1,
-            partition_max_bytes: [1, 300, 1_000, 4_000][self.draw(4)],
+            partition_max_bytes: [1, 300, 1_000, 4_000][self.random_below(4)],
             ..Default::default()
         };
         let may_be_remote = self.is_tiered && !replica.topic.starts_with("__");
@@ -204,7 +207,7 @@ impl Auditor {
             }],
             ..Default::default()
         };
-        let version = [11, 12, connection.version(ApiKey::Fetch)?][self.draw(3)];
+        let version = [11, 12, connection.version(ApiKey::Fetch)?][self.random_below(3)];
         let response: FetchResponse = connection.call_version(ApiKey::Fetch, version, &request).await?;
         check(response.error_code, None)?;
         let data = response

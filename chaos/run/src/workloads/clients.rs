@@ -34,7 +34,7 @@ pub(crate) struct Clients<'a> {
     pub(crate) group: GroupHistory,
     pub(crate) readings: Readings,
     pub(crate) transactions: Transactions,
-    /// How far the operator had records removed.
+    /// The offsets below which the operator has asked to delete records.
     pub(crate) trimmed: Trimmed,
 }
 

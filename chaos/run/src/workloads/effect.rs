@@ -1,4 +1,4 @@
-//! What an operator's request does.
+//! The effects of an operator's requests.
 
 use ottla_client::cluster_admin::Place;
 

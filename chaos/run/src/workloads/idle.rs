@@ -1,4 +1,5 @@
-//! The clients of an idle week: what they leave in the cluster, and how they find out whether it is still there.
+//! The clients of an idle week: the data that they write, and the queries that show whether it is still
+//! retained.
 
 use std::time::Duration;
 
@@ -32,7 +33,7 @@ const TRANSACTIONAL_ID: &str = "days";
 const DELETED_KEY: &str = "deleted";
 const LIVE_KEY: &str = "live";
 
-/// Something that the cluster keeps for a time.
+/// Something that the cluster retains for a limited time.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Item {
     OldRecords,
@@ -77,7 +78,7 @@ async fn run_member(client: Client<SimEnv>, protocol: Protocol) {
 pub(crate) struct IdleClients {
     client: Client<SimEnv>,
     target: Target,
-    /// It writes only to [`OLD`].
+    /// The idempotent producer that stays idle during the week. It writes only to [`OLD`].
     producer: Producer<SimEnv>,
     transactional: Option<TransactionalProducer<SimEnv>>,
 }
@@ -149,7 +150,7 @@ impl IdleClients {
         self.write(vec![tombstone, ProducerRecord::new(TABLE, "first").with_key(LIVE_KEY)]).await
     }
 
-    /// Writes the young record, and one that makes the cleaner visit the table.
+    /// Writes the young record, and an update that triggers compaction of the table.
     pub(crate) async fn write_young(&self) -> Result<(), String> {
         let update = ProducerRecord::new(TABLE, "second").with_key(LIVE_KEY);
         self.write(vec![ProducerRecord::new(YOUNG, "young"), update]).await

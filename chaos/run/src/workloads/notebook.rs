@@ -53,7 +53,7 @@ pub(crate) struct Notes {
     pub(crate) violation: Option<String>,
 }
 
-/// A client's handle of the notes.
+/// A client's handle to the shared notes.
 #[derive(Clone)]
 pub(crate) struct Notebook {
     world: World,
@@ -94,7 +94,7 @@ impl Notebook {
         self.notes().readings.push(Reading { client, partition, node, response });
     }
 
-    /// Notes that a request was confirmed just now, after it `took` so long by the client's clock.
+    /// Records that a request was confirmed just now. `took` is its duration by the client's clock.
     pub(crate) fn confirmed(&self, took: Duration, effect: Effect) {
         // The client's clock drifts.
         let confirmed = self.world.elapsed();

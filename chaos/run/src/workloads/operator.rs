@@ -1,4 +1,4 @@
-//! The requests of an operator, and what each promises once it is confirmed.
+//! The requests of an operator, and the effect that each must have once it is confirmed.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -17,14 +17,15 @@ use crate::{
     plan::{BrokerSetting, Setting, TieringPlan, Topic},
 };
 
-/// The start of the names of topics that come and go.
+/// The name prefix of the temporary topics that the operator creates and deletes.
 pub(crate) const SIDE_TOPIC: &str = "side-";
-/// The start of the names of those that acknowledge records before they are synced, whatever the plan says.
+/// The name prefix of side topics that acknowledge records before they are synced, whatever the plan says.
 pub(crate) const UNSYNCED_TOPIC: &str = "side-unsynced-";
-/// The setting that marks a topic which has the name of a deleted one, and to which no client writes.
+/// The setting that marks a topic as recreated under the name of a deleted one. No client writes to such a
+/// topic.
 const RECREATED: (&str, &str) = ("retention.ms", "123456789");
 
-/// How far operators asked to have each partition's records removed.
+/// For each partition, the offset below which operators have asked to delete records.
 #[derive(Clone, Default)]
 pub(crate) struct Trimmed(Arc<Mutex<BTreeMap<Place, i64>>>);
 
@@ -41,7 +42,7 @@ impl Trimmed {
     }
 }
 
-/// Whether a topic must be empty, although an earlier one of its name was not.
+/// Whether a topic was recreated, and so must be empty although an earlier topic of its name was not.
 pub(crate) fn is_recreated(topic: &TopicImage) -> bool {
     topic.configs.get(RECREATED.0).is_some_and(|value| value == RECREATED.1)
 }
@@ -57,14 +58,15 @@ pub(crate) enum Operation {
     Trim(Topic, i32),
     Configure(Setting),
     ConfigureBrokers(usize, BrokerSetting),
-    /// A topic of this number, with so many replicas, and so long between what happens to it.
+    /// Creates, changes and deletes a side topic: its number, its replication factor, and the pause between
+    /// the steps.
     SideTopic(u64, i16, Duration),
     /// Reads a partition from its start.
     Read(i32),
 }
 
-/// Carries out an operation. An operator that is refused, or does not reach anybody, leaves it at that. `confirmed` gets each effect
-/// with the time that its request took.
+/// Executes an operation, and does not retry it if it fails. `confirmed` is called with each effect and the
+/// time that its request took.
 pub(crate) async fn operate<E: Env>(
     env: E,
     config: ClientConfig,
@@ -84,7 +86,7 @@ pub(crate) async fn operate<E: Env>(
         operation,
         Operation::Reassign(..) | Operation::Configure(_) | Operation::ConfigureBrokers(..)
     );
-    // A request that is sent again finds its change already made, and perhaps not yet committed.
+    // A second operator sends the same request, which may find the change already made but not yet committed.
     if is_repeatable {
         let most_us = [1_000, 10_000, 300_000][(env.random_u64() % 3) as usize];
         let (pause, second) = (Duration::from_micros(env.random_u64() % most_us), operator());
@@ -128,7 +130,7 @@ async fn carry_out<E: Env>(operator: Operator<E>, operation: Operation) {
         Operation::SideTopic(number, replicas, pause) => {
             operator.side_topic(&format!("{SIDE_TOPIC}{number}"), replicas, pause).await
         }
-        // A leader finds damage when somebody reads; what a read gives is judged elsewhere.
+        // A leader detects corruption only when somebody reads. The records are checked elsewhere.
         Operation::Read(partition) => {
             drop(read_partition(&env, &operator.client, TOPIC, partition).await);
             Ok(())
@@ -180,7 +182,7 @@ impl<E: Env> Operator<E> {
         Ok(())
     }
 
-    /// A voter is removed; it asks for its place again by itself.
+    /// Removes a voter, which rejoins by itself through auto-join.
     async fn remove_voter(&self, node: i32) -> Result<(), ClientError> {
         let quorum = self.client.describe_quorum().await?;
         let partition = quorum.topics.first().and_then(|topic| topic.partitions.first());
@@ -198,12 +200,12 @@ impl<E: Env> Operator<E> {
         self.confirm(effect, self.client.alter_topic_config(topic, name, Some(&value))).await
     }
 
-    /// The older half of a partition's records is removed.
+    /// Deletes the older half of a partition's records.
     async fn trim(&self, topic: &str, partition: i32) -> Result<(), ClientError> {
         let start = self.client.list_offset(topic, partition, -2).await?;
         let end = self.client.list_offset(topic, partition, -1).await?;
         let (place, to) = ((topic.to_owned(), partition), start + (end - start) / 2);
-        // Note the offset first: the removal may be done without a response.
+        // Record the offset first, because the deletion may take effect even if its response is lost.
         self.trimmed.note(place.clone(), to);
         self.confirm(Effect::Trimmed(place, to), self.client.delete_records(topic, partition, to)).await
     }
@@ -222,7 +224,8 @@ impl<E: Env> Operator<E> {
         self.confirm(Effect::Deleted(topic.to_owned()), self.client.delete_topic(topic)).await
     }
 
-    /// A topic is created, written to, changed and deleted. Then another one has its name for a while.
+    /// Creates a topic, writes to it, alters it and deletes it. Then recreates it under the same name, and
+    /// deletes it again.
     async fn side_topic(&self, topic: &str, replicas: i16, pause: Duration) -> Result<(), ClientError> {
         let env = self.client.env();
         self.create(topic, replicas, &topic_configs(self.tiering, topic, Vec::new())).await?;

@@ -1,4 +1,5 @@
-//! The requests of the operator's steps. They are the operations of `ottla-admin`, and each success is reported with its meaning.
+//! The requests of the operator's steps. They use the operations of `ottla-admin`, and report the effect of
+//! each success to the checkers.
 
 pub(crate) mod members;
 mod shared_topic;
@@ -37,9 +38,9 @@ use crate::plan::{self, OperatorStep, SharedPlan, Topic};
 const PARTITIONS: i32 = 3;
 /// How long the operator waits for a drain.
 const DRAINED_WITHIN: Duration = Duration::from_secs(5);
-/// How long a step's requests may take, beside its pause.
+/// How long a step's requests may take, in addition to its pause.
 const DONE_WITHIN: Duration = Duration::from_secs(15);
-/// How often a request is tried that the rest of a step depends on, and the pause after a failure.
+/// The number of attempts for a request that the rest of a step depends on. `PAUSE` separates them.
 const ATTEMPTS: usize = 4;
 const PAUSE: Duration = Duration::from_millis(200);
 
@@ -47,7 +48,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 pub(crate) struct Procedure {
     client: Client<SimEnv>,
     notebook: Notebook,
-    /// The step's place in the plan, which makes the names of its topics unique.
+    /// The step's position in the plan, which makes the names of its topics unique.
     number: usize,
     /// The topic whose replicas change.
     topic: &'static str,
@@ -73,8 +74,8 @@ impl Procedure {
         }
     }
 
-    /// An operator who is refused, or runs out of time, leaves the cluster as it is then. Returns whether the step has
-    /// succeeded.
+    /// Executes a step, and returns whether it succeeded. After a refusal or a timeout, the cluster is left
+    /// as it is.
     pub(crate) async fn carry_out(self, step: OperatorStep) -> bool {
         let env = self.client.env();
         let pause = Duration::from_millis(step.for_ms());
@@ -126,7 +127,7 @@ impl Procedure {
                 let topic = format!("{UNSYNCED_TOPIC}{}", self.number);
                 self.reconfigure(&topic, &[("flush.messages", "1000000")]).await
             }
-            // These are about machines, or have a request among the faults.
+            // These steps act on machines, or their requests are scheduled by the `faults` module.
             OperatorStep::Wait { .. }
             | OperatorStep::BackUpAndRestore { .. }
             | OperatorStep::Misconfigure { .. }
@@ -148,7 +149,8 @@ impl Procedure {
         self.notebook.confirmed(self.now().since(asked), effect);
     }
 
-    /// The first topic is created while the operator reviews the plan, and the second while the brokers copy.
+    /// Drains a broker, and creates a topic at each of three points: while the operator reviews the plan,
+    /// while the reassignments run, and after the drain.
     async fn drain(&self, broker: i32, pause: Duration, gives_up: bool) -> Result<(), Error> {
         let env = self.client.env();
         let change = reassign::drain(&self.client, broker, None).await?;
@@ -178,7 +180,8 @@ impl Procedure {
         apply(change.plan).await
     }
 
-    /// Where no other broker is left for a replica, the partition does without it.
+    /// Reassigns the topic's replicas away from `broker`, and back after `pause`. If no other broker is free,
+    /// a partition has one replica fewer meanwhile.
     async fn move_and_back(&self, broker: i32, pause: Duration) -> Result<(), Error> {
         let names = [self.topic];
         let metadata = self.client.describe_topics(Some(&names[..])).await?;
@@ -288,7 +291,8 @@ impl Procedure {
         Ok(())
     }
 
-    /// The operator consents to any risk: the topic is its own, or the checkers follow the change.
+    /// Alters topics and accepts any risk, because the topic is the operator's own or the checkers follow the
+    /// change.
     async fn try_alter(&self, names: &[String], edits: &Edits, partitions: Option<i32>) -> Result<(), Error> {
         let plan = topics::alter(&self.client, names, edits, partitions).await?;
         plan.apply().await.map(drop)
@@ -329,7 +333,7 @@ impl Procedure {
         apply(plan).await
     }
 
-    /// Returns the error if it was that of the last attempt.
+    /// Pauses before the next attempt, or returns `error` if no attempt is left.
     async fn pause_after(&self, error: Error, attempts: &mut usize) -> Result<(), Error> {
         if *attempts == ATTEMPTS {
             return Err(error);
@@ -339,7 +343,7 @@ impl Procedure {
         Ok(())
     }
 
-    /// The topic may never have been created.
+    /// Deletes a topic. Errors are ignored, because the topic may never have been created.
     async fn delete(&self, topic: &str) {
         let asked = self.now();
         if self.client.delete_topic(topic).await.is_ok() {
@@ -348,7 +352,7 @@ impl Procedure {
     }
 }
 
-/// Applies a plan unless it has a risk: the plan's promises would not cover that.
+/// Applies an admin plan unless it has a risk, which the run's guarantees would not cover.
 async fn apply(plan: Plan) -> Result<(), Error> {
     if let Some(risk) = plan.risks.first() {
         return Err(Error::invalid(risk.harm.clone()));

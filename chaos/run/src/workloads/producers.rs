@@ -38,7 +38,7 @@ use crate::{
 
 pub(crate) type Histories = Arc<Vec<Mutex<ClientHistory>>>;
 
-/// Empty histories of the clients of a plan, each with a partition of its own.
+/// Creates an empty history for each client of a plan. Each client has its own partition.
 pub(crate) fn histories(clients: &[ClientPlan]) -> Histories {
     let history = |(at, client): (usize, &ClientPlan)| {
         let (partition, idempotent) = (at as i32, client.idempotent);
@@ -51,7 +51,7 @@ pub(crate) fn acknowledged(histories: &Histories) -> u64 {
     histories.iter().map(|h| h.lock().acknowledged()).sum()
 }
 
-/// The longest time in which a client waited for an acknowledgement, between two of them.
+/// Returns the longest time between two acknowledgements in which a client had a record outstanding.
 pub(crate) fn silence(histories: &Histories) -> Duration {
     let longest = |history: &ClientHistory| {
         let is_stored = |sent: &&Sent| matches!(sent.outcome, Outcome::Acknowledged(_));
@@ -60,7 +60,7 @@ pub(crate) fn silence(histories: &Histories) -> Duration {
         told.sort_unstable();
         let mut records = history.records.iter().peekable();
         let wait = |pair: &[Duration]| {
-            // A pause of the client is no wait.
+            // Time in which the client had nothing outstanding does not count.
             while records.next_if(|sent| sent.told.is_none_or(|at| at <= pair[0])).is_some() {}
             pair[1].saturating_sub(records.peek().map_or(pair[0], |oldest| oldest.sent.max(pair[0])))
         };
@@ -83,42 +83,44 @@ pub(crate) fn sent(histories: &Histories) -> Vec<usize> {
     histories.iter().map(|history| history.lock().records.len()).collect()
 }
 
-/// The clients of which nothing was acknowledged that they have sent since, as sentences.
+/// Describes each client that has had no record acknowledged since `since`, an earlier result of `sent`.
 pub(crate) fn stuck(histories: &Histories, since: &[usize]) -> Vec<String> {
     let is_acknowledged = |sent: &Sent| matches!(sent.outcome, Outcome::Acknowledged(_));
     let is_stuck = |(at, mark): (usize, &usize)| {
         let history = histories[at].lock();
-        let goes_on = history.records[*mark..].iter().any(is_acknowledged);
-        (!goes_on).then(|| format!("client {at} makes no progress"))
+        let has_progress = history.records[*mark..].iter().any(is_acknowledged);
+        (!has_progress).then(|| format!("client {at} makes no progress"))
     };
     since.iter().enumerate().filter_map(is_stuck).collect()
 }
 
-/// Returns the outcome of a record by the report to its producer.
-fn outcome(report: &Result<Delivery, ClientError>, is_never_taken: bool) -> Outcome {
+/// Returns the outcome of a record, given its delivery report.
+fn outcome(report: &Result<Delivery, ClientError>, is_always_rejected: bool) -> Outcome {
     match report {
         Ok(delivery) => Outcome::Acknowledged(delivery.offset),
         // Every broker refuses such a record before it stores anything, whatever the limit is then. A batch
         // that only a later, lower limit refuses may have been stored by an earlier try, as in Kafka.
-        Err(ClientError::Broker(ErrorCode::MessageTooLarge, _)) if is_never_taken => Outcome::Refused,
+        Err(ClientError::Broker(ErrorCode::MessageTooLarge, _)) if is_always_rejected => Outcome::Refused,
         Err(_) => Outcome::Unknown,
     }
 }
 
-/// Waits until so many brokers are active, for about a second from the first answer on: an early fault may keep one away.
+/// Waits until `count` brokers are active. Gives up about a second after the first response, because an early
+/// fault may keep a broker down.
 async fn wait_for_brokers<E: Env>(client: &Client<E>, count: usize) {
-    let (mut active, mut answers) = (1, 0);
-    while active < count && answers < 50 {
+    let (mut active, mut responses) = (1, 0);
+    while active < count && responses < 50 {
         client.env().sleep(Duration::from_millis(20)).await;
         // A Metadata response would also list brokers that have only just registered.
         if let Ok(cluster) = client.describe_cluster().await {
-            (active, answers) =
-                (cluster.brokers.iter().filter(|broker| !broker.is_fenced).count(), answers + 1);
+            (active, responses) =
+                (cluster.brokers.iter().filter(|broker| !broker.is_fenced).count(), responses + 1);
         }
     }
 }
 
-/// Waits until the topic is there. A client that asks for the topic earlier may create it in another shape.
+/// Waits until the topic exists. A client that used it earlier could auto-create it with the wrong
+/// configuration.
 pub(crate) async fn wait_for_topic<E: Env>(client: &Client<E>) {
     while client
         .describe_topics(Some(&[TOPIC]))
@@ -156,7 +158,7 @@ async fn create_topic<E: Env>(client: &Client<E>, to: &Target) -> Result<(), Cli
     }
 }
 
-/// Produces until it is told to stop. `elapsed` is the run's time.
+/// Produces until `stop` is set. `elapsed` returns the time since the start of the run.
 pub(crate) async fn produce<E: Env>(
     env: E,
     elapsed: impl Fn() -> Duration + Clone + Send + 'static,
@@ -169,7 +171,7 @@ pub(crate) async fn produce<E: Env>(
     let client = Client::new(env.clone(), to.client_config());
     if at == 0 {
         wait_for_brokers(&client, to.brokers).await;
-        // The others wait until it is there.
+        // The first client creates the topic, and the others wait for it.
         while let Err(e) = create_topic(&client, &to).await {
             // Some brokers may not be up yet.
             let waits = match e {
@@ -207,7 +209,7 @@ pub(crate) async fn produce<E: Env>(
         codec: plan.codec,
         idempotent: plan.idempotent,
         delivery_timeout: Duration::from_secs(20),
-        // One that sends faster than its link takes must wait, not fall behind.
+        // A producer that is faster than its link must block instead of building a backlog.
         buffer_bytes: (20 * to.oversized_bytes).max(1 << 20),
         ..ProducerConfig::default()
     };
@@ -242,11 +244,11 @@ pub(crate) async fn produce<E: Env>(
         }
         if let Some(receipt) = taken {
             let (histories, index, elapsed) = (histories.clone(), number, elapsed.clone());
-            let is_never_taken = is_oversized && to.never_takes_oversized;
+            let is_always_rejected = is_oversized && to.always_rejects_oversized;
             env.spawn("report", async move {
                 let report = receipt.await;
                 let sent = &mut histories[at].lock().records[index];
-                sent.outcome = outcome(&report, is_never_taken);
+                sent.outcome = outcome(&report, is_always_rejected);
                 sent.told = Some(elapsed());
             });
         }
@@ -258,14 +260,15 @@ pub(crate) async fn produce<E: Env>(
     }
 }
 
-/// Awaits a call of the client. If `drops`, one call in four is dropped after a drawn time, as by `select!` or a time-out.
+/// Awaits a client call. If `drops` is set, one call in four is cancelled after a random time, as by
+/// `select!` or a timeout.
 pub(crate) async fn maybe_dropped<E: Env, T>(
     env: &E,
     drops: bool,
     call: impl Future<Output = T>,
 ) -> Option<T> {
     if drops && env.random_u64().is_multiple_of(4) {
-        // Short times hit a call in the middle of one round trip, long ones between its tries.
+        // Short times cancel a call during a round trip, and long ones between its retries.
         let longest_us = [2_000, 200_000][(env.random_u64() % 2) as usize];
         until(env.sleep(Duration::from_micros(env.random_u64() % longest_us)), call).await
     } else {
@@ -273,7 +276,8 @@ pub(crate) async fn maybe_dropped<E: Env, T>(
     }
 }
 
-/// When the next record says that it was made: none of the mixed ones is left.
+/// Chooses the kind of timestamp for the next record. `Mixed` is resolved to one of the other kinds at
+/// random.
 pub(crate) fn made<E: Env>(timestamps: Timestamps, env: &E) -> Timestamps {
     const EACH: [Timestamps; 4] = [Timestamps::Now, Timestamps::Absent, Timestamps::Past, Timestamps::Future];
     match timestamps {
@@ -282,7 +286,7 @@ pub(crate) fn made<E: Env>(timestamps: Timestamps, env: &E) -> Timestamps {
     }
 }
 
-/// The timestamp of a record; the producer gives one that has none its own time.
+/// Returns the timestamp of a record, or `None` to let the producer use its current time.
 pub(crate) fn timestamp(made: Timestamps, now: Timestamp) -> Option<i64> {
     const TEN_YEARS_MS: i64 = 10 * 365 * 86_400_000;
     match made {

@@ -29,7 +29,7 @@ pub(crate) struct ReadBack {
     pub(crate) unreadable: Option<String>,
 }
 
-/// Begins to read every partition from its start to its end, and returns how the result is taken.
+/// Spawns a task that reads every partition from start to end. Returns a function that polls for the result.
 pub(crate) fn read_back(
     world: &World,
     from: &Target,
@@ -87,7 +87,8 @@ pub(crate) async fn read_partition<E: Env>(
     while let Some(from) = consumer.position(topic, partition).filter(|at| *at < end) {
         match consumer.poll().await {
             Ok(polled) => {
-                // The next leader may not know of a removal yet, so the start must be asked for while it explains the gap.
+                // The next leader may not know of a deletion yet, so ask for the log start offset now, while
+                // it still explains the gap.
                 let next = polled.first().map(|record| record.offset).or(consumer.position(topic, partition));
                 if next.is_some_and(|next| from < next) {
                     skipped_to = client.list_offset(topic, partition, -2).await.unwrap_or(0).max(skipped_to);
@@ -98,7 +99,8 @@ pub(crate) async fn read_partition<E: Env>(
             Err(e) => return Err(unreadable(e)),
         }
     }
-    // Retention by time goes on: what was removed since it was read would look like a gap.
+    // Time-based retention continues during the read. Drop the records below the new start, or the deleted
+    // ones after them would look like a gap.
     let start = client.retry(deadline, || client.list_offset(topic, partition, -2)).await;
     let start = start.map_err(unreadable)?.max(skipped_to);
     records.retain(|record| start <= record.offset);

@@ -1,4 +1,4 @@
-//! Clients that read a topic all the while, and what they must never see.
+//! Consumers that read the history topic throughout a run, and record what they see.
 
 use std::{sync::Arc, time::Duration};
 
@@ -54,7 +54,7 @@ pub(crate) async fn read<E: Env>(env: E, from: Target, at: usize, readings: Read
     }
 }
 
-/// How many records readers were given.
+/// Returns how many records the readers received.
 pub(crate) fn read_of(readings: &Readings) -> u64 {
     let is_record = |saw: &&Saw| matches!(saw, Saw::Record(..));
     readings.iter().map(|saw| saw.lock().iter().filter(is_record).count() as u64).sum()

@@ -1,7 +1,8 @@
-//! A producer that finds its leader as librdkafka does at worst.
+//! A producer that finds its leader as librdkafka does in the worst case.
 //!
-//! Ottla's client asks other brokers about one that is silent, and so hides a broker that holds its producers.
-//! This one waits for each response, and asks for metadata wherever it is connected.
+//! Ottla's client asks other brokers when one does not respond, which hides a broker that leaves its
+//! producers waiting. This producer waits for each response, and requests metadata from the broker that it is
+//! connected to.
 
 use std::{sync::Arc, time::Duration};
 

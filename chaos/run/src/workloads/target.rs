@@ -13,16 +13,16 @@ use crate::{
     },
 };
 
-/// The topic that is judged.
+/// The history topic, whose records are compared with the clients' histories.
 pub const TOPIC: &str = Topic::History.name();
 
-/// Where coordinators keep what they know.
+/// The topic in which group coordinators store their state.
 pub(crate) const OFFSETS_TOPIC: &str = Topic::Offsets.name();
 
-/// The partitions of each topic with transactions.
+/// The number of partitions of each topic of the transactional clients.
 pub(crate) const PARTITIONS: i32 = 2;
 
-/// The topic that clients work on.
+/// The cluster and the topic that clients use, and the parts of the plan that affect them.
 #[derive(Clone)]
 pub(crate) struct Target {
     pub(crate) bootstrap: String,
@@ -31,19 +31,21 @@ pub(crate) struct Target {
     pub(crate) replicas: i16,
     /// The brokers of each partition, unless the controller chooses them.
     pub(crate) assignment: Vec<Replicas>,
-    /// The brokers that the topic waits for. A count of losses needs it spread over all; a search gains from any placement.
+    /// How many brokers must be active before the topic is created. Counting losses needs the topic spread
+    /// over all of them, whereas a search for bugs benefits from any placement.
     pub(crate) brokers: usize,
     /// The topic's settings.
     pub(crate) settings: Vec<(String, String)>,
-    /// The controller may refuse those while a broker with an odd file is the only one that has stated its retention defaults.
+    /// The controller may refuse `settings` while the broker with a differing configuration file is the only
+    /// one that has reported its retention defaults.
     pub(crate) may_refuse_settings: bool,
-    /// The size of a value that the topic refuses at first.
+    /// The size of a value that exceeds the topic's initial `max.message.bytes`.
     pub(crate) oversized_bytes: usize,
-    /// No setting of the plan lets the topic take such a value.
-    pub(crate) never_takes_oversized: bool,
-    /// Producers drop futures at drawn moments.
+    /// No configuration change in the plan lets the topic accept such a value.
+    pub(crate) always_rejects_oversized: bool,
+    /// Clients cancel calls at random times.
     pub(crate) drops_futures: bool,
-    /// Producers with `acks=all` find their leader as librdkafka does at worst.
+    /// Producers with `acks=all` find their leader as librdkafka does in the worst case.
     pub(crate) has_sticky_producers: bool,
     /// The shared topic has a producer whose sequence numbers wrap around.
     pub(crate) has_wrapping_sequences: bool,
@@ -78,7 +80,8 @@ fn delays_markers(fault: &Fault) -> bool {
     api.0 == ApiKey::WriteTxnMarkers && matches!(fate, Fate::Delay(_) | Fate::Repeat(_))
 }
 
-/// Clocks drift a little, and each jump may age an id by as much.
+/// Returns the shortest idle time after which a transactional id may expire. Clocks drift a little, and each
+/// clock jump may age an id by its size.
 fn transactional_id_expiry(plan: &Plan) -> Duration {
     let Some(ms) = plan.setting("transactional.id.expiration.ms") else { return Duration::MAX };
     let jumps_ms = plan.events.iter().map(|event| match event.fault {
@@ -97,7 +100,7 @@ impl Target {
         ConsumerConfig { partition_max_bytes: self.fetch_bytes, ..ConsumerConfig::default() }
     }
 
-    /// The topic of a plan.
+    /// Derives the target from a plan.
     pub(crate) fn of(plan: &Plan) -> Target {
         let all: Vec<String> = plan.brokers().map(|node| format!("b{node}:9092")).collect();
         let first_brokers = all.len() - usize::from(plan.added_node().is_some());
@@ -110,7 +113,8 @@ impl Target {
         }
         let is_old = |client: &ClientPlan| matches!(client.timestamps, Timestamps::Past | Timestamps::Mixed);
         match plan.retained_ms {
-            // At default settings, records with timestamps of years ago must stay without this.
+            // At default settings, records with timestamps from years ago must be retained without this
+            // override.
             0 if plan.clients.iter().any(is_old) && plan.defaults.is_none() => {
                 settings.push(("retention.ms".to_owned(), "-1".to_owned()))
             }
@@ -142,7 +146,7 @@ impl Target {
             settings: topic_configs(tiering, TOPIC, settings),
             may_refuse_settings: tiering.is_some() && has_odd_file,
             oversized_bytes,
-            never_takes_oversized: plan.events.iter().all(is_too_little),
+            always_rejects_oversized: plan.events.iter().all(is_too_little),
             drops_futures: plan.drops_futures,
             has_sticky_producers: plan.erratic.sticky_producers,
             has_wrapping_sequences: plan.erratic.wrapping_sequences,

@@ -1,4 +1,4 @@
-//! The tasks with which the operator adds a node, and removes one for good.
+//! The operator's tasks for adding a node and for removing one permanently.
 
 use ottla_sim::Crash;
 
@@ -10,11 +10,11 @@ use crate::{
     workloads::procedures::members::RemovalRequest,
 };
 
-/// How often, and how many milliseconds apart, the operator looks whether a removal can go on.
+/// How many times, and how many milliseconds apart, the operator checks whether a removal can proceed.
 const CHECKS_MAX: u32 = 40;
 const CHECK_MS: u64 = 100;
 
-/// What comes next in a removal.
+/// The next stage of a removal.
 #[derive(Clone, Copy, Debug)]
 enum Stage {
     Drain,
@@ -30,7 +30,7 @@ pub(super) struct Removal {
     node: usize,
     gives_up: bool,
     next: Stage,
-    /// How often the cluster was not ready for the next stage.
+    /// How many checks have found the cluster not ready for the next stage.
     checks: u32,
 }
 
@@ -43,7 +43,7 @@ impl Removal {
         Task::Remove(Removal { next, checks: 0, ..self })
     }
 
-    /// Puts the node back to work. A controller gets its vote back by auto-join.
+    /// Returns the tasks that put the node back in service. A controller regains its vote through auto-join.
     fn undo(self) -> Vec<Task> {
         let mut tasks = restart_as(self.node, Membership::Member);
         tasks.push(Task::RequestRemoval(self.node, RemovalRequest::Uncordon));
@@ -59,7 +59,8 @@ fn restart_as(node: usize, membership: Membership) -> Vec<Task> {
     ]
 }
 
-/// Starts the last node and makes the step's requests. A voter then restarts with auto-join, as the others have it.
+/// Returns the tasks that start the last node and send the step's requests. A new voter then restarts with
+/// auto-join enabled, like the other voters.
 pub(super) fn addition(plan: &Plan, number: usize, step: OperatorStep) -> Vec<Task> {
     let votes = matches!(step, OperatorStep::AddNode { votes: true, .. });
     let mut tasks = restart_as(plan.nodes, if votes { Membership::ChangingVote } else { Membership::Member });
@@ -71,14 +72,14 @@ pub(super) fn addition(plan: &Plan, number: usize, step: OperatorStep) -> Vec<Ta
 }
 
 impl Nemesis<'_, '_> {
-    /// Puts the tasks of a removal's next stage before all others.
+    /// Puts the tasks of a removal's next stage at the front of the queue.
     pub(super) fn advance_removal(&mut self, removal: Removal) {
         let node = removal.node;
-        // Before the first stage, a failure is that of an earlier step.
+        // Before the first stage, a recorded failure belongs to an earlier step.
         let has_failed =
             std::mem::take(&mut self.faults.chain.has_failed) && !matches!(removal.next, Stage::Drain);
         if self.cluster.nodes[node].membership == Membership::ChangingVote && has_failed {
-            // The request may still be on its way.
+            // The request may still be in flight.
             self.faults.losses.removal_at = Some(self.world.elapsed());
         }
         let tasks = match self.tasks_of_stage(removal) {
@@ -98,7 +99,7 @@ impl Nemesis<'_, '_> {
         }
     }
 
-    /// `None` if the cluster is not ready for the stage.
+    /// Returns the tasks of the next stage, or `None` if the cluster is not ready for it.
     fn tasks_of_stage(&mut self, removal: Removal) -> Option<Vec<Task>> {
         let node = removal.node;
         let is_broker = self.plan.brokers().contains(&node);
@@ -118,7 +119,7 @@ impl Nemesis<'_, '_> {
                 }));
             }
             // With another voter's disk lost, the remaining voters could lack a majority.
-            Stage::RemoveVote if !self.is_quorum_whole() => return None,
+            Stage::RemoveVote if !self.is_quorum_healthy() => return None,
             Stage::RemoveVote => {
                 tasks.push(Task::SetMembership(node, Membership::ChangingVote));
                 tasks.extend([Action::Down(node, Crash::Process), Action::Up(node)].map(Task::Act));

@@ -1,4 +1,4 @@
-//! The brokers of a cluster that a scenario starts and stops by itself, under the invariants of every cluster.
+//! Checks the cluster invariants for brokers that a scenario starts and stops by itself.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -11,19 +11,19 @@ use crate::{checks::invariants::Invariants, cluster::look::Look, excuses::Electi
 
 #[derive(Default)]
 struct State {
-    /// Each node that serves, with the number of its start.
+    /// Each running node, with the sequence number of its start.
     running: BTreeMap<usize, (u64, Running<SimEnv>)>,
     starts: u64,
     invariants: Invariants,
     elections: Elections,
 }
 
-/// The nodes of one cluster that serve.
+/// The running nodes of one cluster.
 #[derive(Clone, Default)]
 pub struct Brokers(Arc<Mutex<State>>);
 
 impl Brokers {
-    /// Checks the invariants after each step of the run. A violation has the cluster's name.
+    /// Checks the invariants after each step of the run. Violations include the cluster's `name`.
     pub fn check_throughout(&self, run: &Control, name: &'static str) {
         let (state, world, mut checked_events) = (self.0.clone(), run.world().clone(), 0);
         run.check_throughout(move || {

@@ -41,7 +41,7 @@ pub(super) enum Phase {
     Ended,
 }
 
-/// Something that the run does for the workload.
+/// A request that the run executes for the workload.
 pub(super) enum Request {
     Act(Action),
     Inject(Fault),
@@ -57,7 +57,7 @@ pub(super) struct State {
     /// The phase that the workload waits for.
     pub(super) wanted: Phase,
     pub(super) requests: VecDeque<Request>,
-    /// The requests that were made, and those that were carried out.
+    /// The number of requests that were made. `done` counts those that were executed.
     made: u64,
     pub(super) done: u64,
     pub(super) checks: Vec<Check>,
@@ -74,10 +74,10 @@ struct Shared {
     state: Mutex<State>,
 }
 
-/// A scenario's handle of its run. Cloning is cheap.
+/// A scenario's handle to its run. Cloning is cheap.
 ///
-/// Nodes have the numbers that the plan's faults use: first its brokers, then the [peers](Plan::peers), and then the
-/// [processes](Plan::processes).
+/// Nodes have the numbers that the plan's faults use: first its brokers, then the [peers](Plan::peers), and
+/// then the [processes](Plan::processes).
 #[derive(Clone)]
 pub struct Control(Arc<Shared>);
 
@@ -126,7 +126,7 @@ impl Control {
         nodes.map(|node| format!("{}:9092", self.plan().host(node))).collect::<Vec<_>>().join(",")
     }
 
-    /// Whether the plan's faults still go on.
+    /// Whether the plan's faults are still being injected.
     pub fn has_faults(&self) -> bool {
         self.state().phase == Phase::Faults
     }
@@ -141,7 +141,8 @@ impl Control {
         self.advance(Phase::Healed).await;
     }
 
-    /// Lets all brokers and peers lose power at once, and waits until the plan's brokers serve again. Processes go on.
+    /// Cuts the power of all brokers and peers, and waits until the plan's brokers serve again. Processes
+    /// keep running.
     pub async fn restart(&self) {
         self.advance(Phase::Restarted).await;
     }
@@ -161,7 +162,7 @@ impl Control {
         read(&self.state())
     }
 
-    /// Returns the number of the request.
+    /// Queues a request, and returns its sequence number.
     fn request(&self, request: Request) -> u64 {
         let mut state = self.state();
         state.requests.push_back(request);
@@ -178,10 +179,11 @@ impl Control {
         assert!(self.with(|state| state.wanted < Phase::Healed), "a scenario injects no fault after `heal`");
     }
 
-    /// Runs `main` as a process from now on, and again after each crash or when it returns `Ok`. It replaces a process that runs.
+    /// Runs `main` as a process, and restarts it after each crash or when it returns `Ok`. It replaces a
+    /// running process.
     ///
-    /// An error of `main` is a violation, unless a fault has struck the process. Just before an aimed crash its disk and network
-    /// fail, so it must not panic on their errors.
+    /// An error from `main` is a violation, unless a fault has hit the process. Its disk and network fail
+    /// just before an aimed crash, so it must not panic on their errors.
     pub fn start<F>(&self, process: usize, main: impl Fn(SimEnv) -> F + Send + Sync + 'static)
     where
         F: Future<Output = Result<(), String>> + Send + 'static,
@@ -191,13 +193,14 @@ impl Control {
         self.request(Request::Start(process, main));
     }
 
-    /// Begins a fault now, as if the plan had it. Only before [`heal`](Self::heal).
+    /// Begins a fault now, as if it were in the plan. Panics after [`heal`](Self::heal).
     pub fn inject(&self, fault: Fault) {
         self.assert_unhealed();
         self.request(Request::Inject(fault));
     }
 
-    /// Takes a node down until [`boot`](Self::boot). After [`heal`](Self::heal), which boots the plan's brokers, only a process.
+    /// Takes a node down until [`boot`](Self::boot). After [`heal`](Self::heal), which boots the plan's
+    /// brokers, the node must be a process.
     pub async fn crash(&self, node: usize, how: Crash) {
         if !self.processes().contains(&node) {
             self.assert_unhealed();
@@ -223,7 +226,8 @@ impl Control {
         }
     }
 
-    /// Sets how one log directory of a broker fails, until its next crash, and ends the faults of its others.
+    /// Sets the faults of one log directory of a broker, until its next crash, and clears the faults of its
+    /// other directories.
     pub async fn set_faults_of_disk(&self, broker: usize, dir: &str, faults: DiskFaults) {
         self.assert_unhealed();
         self.carry_out(Request::Disk(broker, dir.to_owned(), faults)).await;
@@ -239,7 +243,7 @@ impl Control {
         self.carry_out(Request::Slow(brokers)).await;
     }
 
-    /// Whether writes or syncs of a broker's disks may have failed since then.
+    /// Whether writes or syncs of a broker's disks may have failed since the time `since`.
     pub fn had_failed_writes(&self, broker: usize, since: Duration) -> bool {
         self.0.watch.lock().excuses.disks.had_failed_writes(broker, since)
     }
@@ -278,7 +282,8 @@ impl Control {
         }
     }
 
-    /// Notes a step of a host for the trace and for `explain`, as in "registers a schema". It does not change the run.
+    /// Describes a step of a host for the trace and for `explain`, as in "registers a schema". This does not
+    /// change the run.
     pub fn note(&self, host: &str, words: fmt::Arguments<'_>) {
         self.world().remark(host, format_args!("note: {words}"));
         self.record(host, || Fact::Noted(words.to_string()));

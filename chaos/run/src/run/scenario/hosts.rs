@@ -1,4 +1,4 @@
-//! The further nodes of a scenario: the brokers of its second cluster, and the subsystem's processes.
+//! The additional nodes of a scenario: the brokers of its second cluster, and the subsystem's processes.
 
 use std::{
     sync::{
@@ -19,7 +19,8 @@ use crate::{
     plan::{Flush, Plan},
 };
 
-/// A process that ends is started again after this time. An aimed fault that has made it end has crashed it by then.
+/// A process that exits is restarted after this time. If an aimed fault caused the exit, it has crashed the
+/// host by then.
 const RESTART_AFTER: Duration = Duration::from_millis(200);
 
 type Served = Arc<Mutex<Option<Running<SimEnv>>>>;
@@ -27,16 +28,16 @@ type Served = Arc<Mutex<Option<Running<SimEnv>>>>;
 #[derive(Default)]
 pub(super) struct Host {
     pub(super) name: String,
-    /// What it runs. A process has nothing until the workload starts it.
+    /// The host's main function. A process has none until the workload starts it.
     main: Option<ProcessMain>,
     /// The broker of a peer, while it serves.
     pub(super) served: Served,
-    /// How often it was started.
+    /// How many times the host was started.
     pub(super) incarnation: u64,
     /// How many faults hold it down, and how many pause it.
     downs: u32,
     pauses: u32,
-    /// Its process has ended or was replaced, and is to be started again.
+    /// The host's process has exited or was replaced, and must be restarted.
     is_due: Arc<AtomicBool>,
 }
 
@@ -70,13 +71,13 @@ impl Host {
         host
     }
 
-    /// Lets the supervisor start another process in place of the present one.
+    /// Makes the supervisor start `main` in place of the current process.
     pub(super) fn replace(&mut self, main: ProcessMain) {
         self.main = Some(main);
         self.is_due.store(true, Ordering::Relaxed);
     }
 
-    /// Starts the process if it is due, and no fault is in the way.
+    /// Restarts the process if that is due and no fault keeps the host down or paused.
     pub(super) async fn supervise(&mut self, control: &Control) {
         if self.downs + self.pauses == 0 && self.is_due.load(Ordering::Relaxed) {
             self.crash(control.world(), Crash::Process).await;
@@ -103,7 +104,7 @@ impl Host {
     }
 
     async fn crash(&mut self, world: &World, how: Crash) {
-        // The broker is dropped only once its node can do nothing any more.
+        // The broker is dropped only after the crash, so that dropping it has no visible effect.
         let _running = self.served.lock().take();
         if world.is_up(&self.name) {
             world.crash(&self.name, how).await;

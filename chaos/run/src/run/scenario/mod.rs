@@ -22,7 +22,7 @@ use crate::{
     },
     common::hosts::name,
     excuses::Elections,
-    faults::{action::Action, timeline::moments},
+    faults::{action::Action, timeline::actions_of},
     journal::Fact,
     plan::{Oracle, Plan},
 };
@@ -92,7 +92,8 @@ pub(crate) struct ScenarioRun {
 }
 
 impl Drop for ScenarioRun {
-    /// Requests and checks may hold the control, which would then keep itself and the world alive.
+    /// Drops the pending requests and the checks. They may hold the control, and that reference cycle would
+    /// leak the world.
     fn drop(&mut self) {
         if !std::thread::panicking() {
             let mut state = self.control.state();
@@ -112,13 +113,13 @@ impl ScenarioRun {
         (counts.collect_tree(), probes.collect_tree())
     }
 
-    /// The hosts that an isolated node cannot reach, beside the brokers and their clients.
+    /// The scenario's hosts, which an isolated node cannot reach either.
     pub(crate) fn names(&self) -> impl Iterator<Item = String> + '_ {
         self.hosts.iter().map(|host| host.name.clone()).chain([CLIENTS.to_owned()])
     }
 
     fn check_workload(&self) -> Result<(), String> {
-        // A check may use the control.
+        // A check may use the control, so its lock must not be held while the checks run.
         let mut checks = std::mem::take(&mut self.control.state().checks);
         if let Err(violation) = checks.iter_mut().try_for_each(|check| check()) {
             self.control.fail(violation);
@@ -149,7 +150,7 @@ impl Run<'_> {
         })
     }
 
-    /// Carries out what the workload has asked for, and starts the processes that are due.
+    /// Executes the workload's requests, and starts the processes that are due.
     pub(crate) async fn serve_scenario(&mut self) {
         let Some(control) = self.scenario.as_ref().map(|scenario| scenario.control.clone()) else { return };
         let requests = std::mem::take(&mut control.state().requests);
@@ -157,13 +158,15 @@ impl Run<'_> {
             match request {
                 Request::Act(action) => Box::pin(self.act(action)).await,
                 Request::Inject(fault) => {
-                    for (at, action) in moments(self.plan, self.world.elapsed().as_millis() as u64, fault) {
+                    for (at, action) in actions_of(self.plan, self.world.elapsed().as_millis() as u64, fault)
+                    {
                         self.nemesis().schedule(at, action);
                     }
                 }
                 Request::Start(node, main) => self.host(node).replace(main),
                 Request::Disk(node, dir, faults) => {
-                    // This notes what the faults excuse.
+                    // This call records which checks the faults relax. The next two restrict the faults to
+                    // one directory.
                     self.nemesis().set_disk_faults(node, faults);
                     self.world.set_disk_faults(&name(node), DiskFaults::default());
                     self.world.set_faults_of_disk(&name(node), &dir, faults);
@@ -186,7 +189,7 @@ impl Run<'_> {
         &mut scenario.hosts[node - self.plan.nodes - 1]
     }
 
-    /// Carries out an action that strikes a peer or a process. Returns `false` for any other.
+    /// Applies an action that targets a peer or a process. Returns `false` for any other action.
     pub(crate) async fn act_on_host(&mut self, action: Action) -> bool {
         let Some(control) = self.scenario.as_ref().map(|scenario| scenario.control.clone()) else {
             return false;
@@ -257,7 +260,7 @@ impl Run<'_> {
     }
 
     /// Notifies the workload that the plan's faults are over, and returns whether it may still inject its own.
-    pub(crate) fn scenario_goes_on(&mut self) -> bool {
+    pub(crate) fn scenario_may_inject(&mut self) -> bool {
         let Some(scenario) = &mut self.scenario else { return false };
         if scenario.calm_since.is_none() {
             scenario.calm_since = Some(self.world.elapsed());
@@ -274,13 +277,13 @@ impl Run<'_> {
         self.follow_scenario(Phase::Healed).await
     }
 
-    /// Gives the peers a power loss too, and lets the workload check what is left.
+    /// Cuts the power of the peers too, and lets the workload check what has survived.
     pub(crate) async fn finish_scenario(&mut self) -> Result<(), String> {
         let Some(control) = self.scenario.as_ref().map(|scenario| scenario.control.clone()) else {
             return Ok(());
         };
-        let goes_on = control.state().wanted < Phase::Ended;
-        if goes_on {
+        let is_running = control.state().wanted < Phase::Ended;
+        if is_running {
             let world = self.world;
             for peer in control.peers() {
                 self.host(peer).down(world, Crash::Power).await;
@@ -296,8 +299,8 @@ impl Run<'_> {
             return Ok(());
         };
         control.state().phase = phase;
-        let goes_on = || control.state().wanted <= phase;
-        while goes_on() {
+        let is_running = || control.state().wanted <= phase;
+        while is_running() {
             self.watch_until(self.world.elapsed() + LOOK).await?;
         }
         self.check_scenario()

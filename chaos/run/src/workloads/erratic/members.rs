@@ -24,10 +24,10 @@ use ottla_net::messages::{
 };
 use ottla_sim::SimEnv;
 
-use super::{GROUP, draw, pause, pick};
+use super::{GROUP, pause, pick, random_below};
 use crate::workloads::target::TOPIC;
 
-/// Few enough for members to replace each other.
+/// The group instance ids. There are few, so that static members replace each other.
 const INSTANCES: [Option<&str>; 4] = [None, None, Some("one"), Some("two")];
 const TIMEOUT_MS: i32 = 1_000;
 
@@ -53,20 +53,20 @@ pub(super) async fn run(client: Client<SimEnv>) {
         Member { client, coordinator: None, own: Identity::default(), is_classic: true, owned: Vec::new() };
     loop {
         pause(&env).await;
-        if draw(&env, 12) == 0 {
+        if random_below(&env, 12) == 0 {
             member.own = Identity { instance: pick(&env, &INSTANCES).map(Str::from), ..Identity::default() };
-            member.is_classic ^= draw(&env, 3) == 0;
+            member.is_classic ^= random_below(&env, 3) == 0;
         }
-        let patience = Duration::from_millis(member.mostly(3_000, &[5, 100]));
-        match until(env.sleep(patience), Box::pin(member.step())).await {
+        let timeout = Duration::from_millis(member.mostly(3_000, &[5, 100]));
+        match until(env.sleep(timeout), Box::pin(member.step())).await {
             Some(Ok(())) => {}
             Some(Err(ClientError::Broker(code, _))) if code != ErrorCode::NotCoordinator => {
                 if matches!(code, ErrorCode::UnknownMemberId | ErrorCode::FencedInstanceId)
-                    && draw(&env, 2) == 0
+                    && random_below(&env, 2) == 0
                 {
                     member.own.id = Str::new();
                 }
-                if draw(&env, 2) == 0 {
+                if random_below(&env, 2) == 0 {
                     member.own.epoch = 0;
                 }
             }
@@ -77,13 +77,13 @@ pub(super) async fn run(client: Client<SimEnv>) {
 
 impl Member {
     fn mostly<T: Copy>(&self, usual: T, others: &[T]) -> T {
-        if draw(self.client.env(), 8) == 0 { pick(self.client.env(), others) } else { usual }
+        if random_below(self.client.env(), 8) == 0 { pick(self.client.env(), others) } else { usual }
     }
 
-    /// Its identity, sometimes with one wrong part.
+    /// Returns the identity to send in a request, which is sometimes wrong.
     fn claim(&self) -> Identity {
         let (env, mut who) = (self.client.env(), self.own.clone());
-        match draw(env, 20) {
+        match random_below(env, 20) {
             0 => who.id = pick(env, &["", "unknown"]).into(),
             1 => who.instance = pick(env, &INSTANCES).map(Str::from),
             2 | 3 => who.epoch += pick(env, &[-1, 1]),
@@ -99,7 +99,7 @@ impl Member {
             None => self.client.connection_to(&self.client.find_coordinator(GROUP).await?).await?,
         };
         self.coordinator = Some(to.clone());
-        let (kind, is_classic) = (draw(self.client.env(), 24), self.mostly(self.is_classic, &[true]));
+        let (kind, is_classic) = (random_below(self.client.env(), 24), self.mostly(self.is_classic, &[true]));
         match kind {
             0 => self.client.delete_group(GROUP).await,
             1 => self.client.delete_offsets(GROUP, &[(TOPIC.to_owned(), 0)]).await,
@@ -138,7 +138,7 @@ impl Member {
         self.sync(to, response.members.last().map(|member| member.member_id.clone())).await
     }
 
-    /// A leader gives the first partition to `owner`.
+    /// Sends `SyncGroup`. As the group's leader, the member assigns the first partition to `owner`.
     async fn sync(&self, to: &Connection<SimEnv>, owner: Option<Str>) -> Result<(), ClientError> {
         let (who, assignment) = (self.claim(), assignor::assignment(&[(TOPIC.to_owned(), vec![0])].into()));
         let request = SyncGroupRequest {
@@ -177,7 +177,7 @@ impl Member {
         let who = self.claim();
         let partition = OffsetCommitRequestPartition {
             // The checks find a commit in the log by its offset.
-            committed_offset: draw(self.client.env(), 1 << 40) as i64,
+            committed_offset: random_below(self.client.env(), 1 << 40) as i64,
             committed_metadata: Some("x".repeat(self.mostly(0, &[5_000])).as_str().into()),
             ..Default::default()
         };

@@ -13,7 +13,8 @@ use ottla_sim::{SimEnv, World};
 use super::{notebook::Notebook, target::Target};
 use crate::plan::ErraticPlan;
 
-/// Its members replace each other and misreport their partitions, so their sessions and reports prove nothing.
+/// The group of the erratic members. They replace each other and misreport their partitions, so the checkers
+/// cannot rely on their sessions and reports.
 pub(crate) const GROUP: &str = "erratic";
 const MEMBERS: usize = 3;
 
@@ -38,14 +39,14 @@ pub(crate) fn boot(world: &World, plan: ErraticPlan, to: &Target, notebook: &Not
     }
 }
 
-fn draw(env: &SimEnv, below: u64) -> u64 {
+fn random_below(env: &SimEnv, below: u64) -> u64 {
     env.random_u64() % below
 }
 
 fn pick<T: Copy>(env: &SimEnv, all: &[T]) -> T {
-    all[draw(env, all.len() as u64) as usize]
+    all[random_below(env, all.len() as u64) as usize]
 }
 
 async fn pause(env: &SimEnv) {
-    env.sleep(Duration::from_millis(20 + draw(env, 300))).await;
+    env.sleep(Duration::from_millis(20 + random_below(env, 300))).await;
 }

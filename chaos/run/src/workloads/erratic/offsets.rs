@@ -4,7 +4,7 @@ use ottla_client::{Client, ClientError, group_admin::Offsets};
 use ottla_core::collect::FromItems;
 use ottla_sim::SimEnv;
 
-use super::{GROUP, draw, pause};
+use super::{GROUP, pause, random_below};
 use crate::workloads::{notebook::Notebook, target::TOPIC};
 
 pub(super) async fn run(client: Client<SimEnv>, notebook: Notebook) {
@@ -24,7 +24,7 @@ async fn left_after_deletion(client: &Client<SimEnv>, group: &str) -> Result<Opt
     let place = (TOPIC.to_owned(), 0);
     client.commit_for(group, &Offsets::from_items([(place.clone(), 0)])).await?;
     pause(client.env()).await;
-    match draw(client.env(), 2) {
+    match random_below(client.env(), 2) {
         0 => client.delete_group(group).await?,
         _ => client.delete_offsets(group, &[place]).await?,
     }

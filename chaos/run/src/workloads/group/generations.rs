@@ -21,7 +21,7 @@ pub(crate) enum Written {
     CommittedOffset,
 }
 
-/// The records of the members' group by their offsets: one partition has them all.
+/// The records of the members' group, by offset. They are all in one partition.
 pub(crate) type GroupLog = BTreeMap<i64, Written>;
 
 /// What a record of `__consumer_offsets` says about the members' group, if anything.
@@ -44,17 +44,17 @@ pub(crate) fn written(key: &[u8], value: Option<&[u8]>) -> Result<Option<Written
 /// The records of the members' group in a batch of `__consumer_offsets`.
 ///
 /// # Panics
-/// `bytes` are no whole batch, or hold other records than coordinators write.
+/// `bytes` is not a complete batch, or contains records that no coordinator writes.
 pub(crate) fn written_in_batch(bytes: &[u8]) -> GroupLog {
-    let view = BatchView::new(bytes).expect("it is whole");
+    let view = BatchView::new(bytes).expect("the batch is complete");
     if view.is_control() {
         return GroupLog::new();
     }
-    let plain = plain(&view).expect("nobody has damaged it");
+    let plain = plain(&view).expect("the batch is not corrupt");
     let of_group = |record: ottla_core::record::batch::Record<'_>| {
         let written = written(record.key.unwrap_or_default(), record.value);
         let at = view.base_offset().0 + record.offset_delta;
-        Some((at, written.expect("coordinators wrote it")?))
+        Some((at, written.expect("a coordinator wrote the record")?))
     };
     records(&plain).filter_map(of_group).collect_tree()
 }

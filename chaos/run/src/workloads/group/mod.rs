@@ -1,4 +1,4 @@
-//! Members of a consumer group in a run, and what they were told.
+//! The members of a run's consumer group, and the history of what they observed.
 
 pub mod generations;
 
@@ -27,15 +27,16 @@ pub use ottla_chaos_check::group::{self as check, Told, is_stable};
 
 /// The group of all members.
 pub const GROUP: &str = "readers";
-/// How long a member may be silent.
+/// The session timeout of a member.
 pub const SESSION: Duration = Duration::from_secs(6);
-/// How long a member may take to join again.
+/// The rebalance timeout: how long a member may take to rejoin.
 pub const REBALANCE: Duration = Duration::from_secs(4);
 
-/// The history of all members, in the order of the run: the member's number, and the action or answer.
+/// The history of all members, in the order of the run: the member's number, and its action or the response
+/// to it.
 pub type GroupHistory = Arc<Mutex<Vec<(usize, Told)>>>;
 
-/// A member until its node goes down.
+/// Runs a group member until its node goes down.
 pub async fn member<E: Env>(
     env: E,
     bootstrap: String,
@@ -49,7 +50,7 @@ pub async fn member<E: Env>(
     run_member(Client::new(env, config), SESSION, topic, at, plan, drops_commits, (history, None)).await;
 }
 
-/// A member of a plan's group, until its node goes down.
+/// Runs a member of a plan's group until its node goes down.
 pub(crate) fn member_of<E: Env>(
     env: E,
     of: &Target,
@@ -90,7 +91,7 @@ async fn run_member<E: Env>(
     let (changes, listening) = (history.clone(), env.clone());
     let listener = move |change: Change<'_>| {
         let told = match change {
-            // The loop below notes it with its generation.
+            // The loop below records the assignment, together with its generation.
             Change::Assigned(_) => return,
             Change::Revoked(partitions) => Told::GaveUp(partitions.clone()),
             Change::Lost(_) => Told::Lost,
@@ -125,7 +126,7 @@ async fn run_member<E: Env>(
     let mut owned = (-1, Partitions::new());
     let mut commits = 0;
     loop {
-        // Programs drop polls, as `select!` does.
+        // Applications cancel polls, for example with `select!`.
         let dropped_after = match env.random_u64() % 4 {
             0 => Duration::from_millis(env.random_u64() % 200),
             _ => Duration::MAX / 2,
@@ -140,7 +141,8 @@ async fn run_member<E: Env>(
             }
         };
         let owns = (consumer.generation(), consumer.assignment().clone());
-        // A member that cooperates keeps its partitions while it joins: in the new generation they may be another's.
+        // A cooperative member keeps its partitions while it rejoins, but in the new generation they may
+        // belong to another member.
         let is_joining = plan.cooperates && plan.protocol == Protocol::Classic && !consumer.is_in();
         if owned != owns && !is_joining {
             if !owns.1.is_empty() {
@@ -185,7 +187,7 @@ fn in_words(partitions: &Partitions) -> String {
     names.collect::<Vec<_>>().join(", ")
 }
 
-/// How many records members were given.
+/// Returns how many records the members received.
 pub(crate) fn read_of(history: &GroupHistory) -> u64 {
     let history = history.lock();
     history.iter().filter(|(_, told)| matches!(told, Told::Read(..))).count() as u64

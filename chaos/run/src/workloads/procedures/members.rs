@@ -19,7 +19,8 @@ pub(crate) enum RemovalRequest {
 }
 
 impl Procedure {
-    /// Waits for a new node, perhaps makes it a voter, and gives it its share of the partitions.
+    /// Waits for a new node to become active, makes it a voter if `votes` is set, and gives it its share of
+    /// the partitions.
     pub(super) async fn add_node(&self, node: i32, votes: bool, gives_up: bool) -> Result<(), Error> {
         while !self.is_active(node).await {
             self.client.env().sleep(PAUSE).await;

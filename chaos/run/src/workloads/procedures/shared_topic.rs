@@ -14,7 +14,7 @@ use crate::{
 const TOPIC: &str = Topic::Shared.name();
 /// The settings that decide what is removed.
 const CLEANUP: [&str; 3] = ["cleanup.policy", "retention.ms", "retention.bytes"];
-/// How long they stay reset. Retention and compaction look at each log within this time.
+/// How long the settings stay reset. Retention and compaction visit each log within this time.
 const RESET_FOR: Duration = Duration::from_millis(1_200);
 
 fn cleanup_of(plan: SharedPlan) -> [(&'static str, Option<String>); 3] {
@@ -24,7 +24,8 @@ fn cleanup_of(plan: SharedPlan) -> [(&'static str, Option<String>); 3] {
 }
 
 impl Procedure {
-    /// Each request is made even if the one before it has failed, since that may have had its effect.
+    /// Changes, resets and restores the cleanup settings. Each request is sent even if the previous one
+    /// failed, since that one may still have taken effect.
     pub(super) async fn change_cleanup(&self, to: SharedPlan, pause: Duration) -> Result<(), Error> {
         let env = self.client.env();
         let changed = self.configure(TOPIC, &cleanup_of(to)).await;
@@ -35,7 +36,8 @@ impl Procedure {
         changed.and(reset).and(restored)
     }
 
-    /// Once the partition is confirmed, the producers write to it, and the group must make progress there.
+    /// Adds a partition. Once that is confirmed, the producers write to it, and the group must make progress
+    /// there.
     pub(super) async fn add_partition(&self) -> Result<(), Error> {
         let count = self.shared.partitions + 1;
         let asked = self.now();

@@ -13,11 +13,12 @@ use crate::{
     workloads::{read_back::read_partition, target::Target},
 };
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What is read in the end.
+/// The final state of a queue.
 pub(crate) struct Final {
-    /// It has all records that are certainly deliverable, wherever the group began.
+    /// The state of the workers' group. It lists all records that are certainly deliverable, wherever the
+    /// group started.
     pub(crate) ending: Ending,
     /// The position of the idle group in partition 0, if that group was created.
     pub(crate) idle: Option<Position>,
@@ -36,16 +37,16 @@ pub(crate) async fn read(
     let mut ending =
         Ending { was_reset: queue.board().reset_to.is_some(), unreadable_due_times, ..Ending::default() };
     for partition in 0..queue.partitions {
-        let found = client.retry_for(PATIENCE, || position(&client, GROUP, partition)).await;
+        let found = client.retry_for(RETRY_TIMEOUT, || position(&client, GROUP, partition)).await;
         let mut found = found.map_err(unreadable)?;
         if found.start.is_some() {
             if is_unclean {
                 // The stored start may refer to lost records until the leader loads the queue, as it does to describe it.
-                client.retry_for(PATIENCE, || removed(&client, partition)).await.map_err(unreadable)?;
-                let loaded = client.retry_for(PATIENCE, || position(&client, GROUP, partition)).await;
+                client.retry_for(RETRY_TIMEOUT, || removed(&client, partition)).await.map_err(unreadable)?;
+                let loaded = client.retry_for(RETRY_TIMEOUT, || position(&client, GROUP, partition)).await;
                 found = loaded.map_err(unreadable)?;
             }
-            let removed = client.retry_for(PATIENCE, || removed(&client, partition)).await;
+            let removed = client.retry_for(RETRY_TIMEOUT, || removed(&client, partition)).await;
             found.removed = removed.map_err(unreadable)?;
         }
         ending.positions.insert(partition, found);
@@ -60,7 +61,7 @@ pub(crate) async fn read(
         DeadLetters::Off => false,
         _ if was_drained => true,
         _ => {
-            let described = client.retry_for(PATIENCE, || client.describe_topics(None)).await;
+            let described = client.retry_for(RETRY_TIMEOUT, || client.describe_topics(None)).await;
             let topics = described.map_err(unreadable)?.topics;
             topics.iter().any(|topic| topic.name.as_deref() == Some(DEAD_LETTER_TOPIC))
         }
@@ -71,9 +72,9 @@ pub(crate) async fn read(
     }
     let mut idle = None;
     if has_idle_group {
-        let found = client.retry_for(PATIENCE, || position(&client, IDLE_GROUP, 0)).await;
+        let found = client.retry_for(RETRY_TIMEOUT, || position(&client, IDLE_GROUP, 0)).await;
         let found = found.map_err(unreadable)?;
-        let log_start = client.retry_for(PATIENCE, || client.list_offset(TOPIC, 0, -2)).await;
+        let log_start = client.retry_for(RETRY_TIMEOUT, || client.list_offset(TOPIC, 0, -2)).await;
         idle = Some(Position { removed: log_start.map_err(unreadable)?, ..found });
     }
     Ok(Final { ending, idle })

@@ -35,7 +35,7 @@ const DAY_MS: u64 = 86_400_000;
 /// How long a client waits before it tries or looks again.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// What the clients of a queue and their run tell each other.
+/// The state that the clients of a queue share with each other and with the run.
 #[derive(Default)]
 pub(crate) struct Board {
     pub(crate) deliveries: Vec<Delivery>,
@@ -45,15 +45,15 @@ pub(crate) struct Board {
     pub(crate) assigned: BTreeSet<i32>,
     /// The workers that have a consumer.
     pub(crate) joined: BTreeSet<usize>,
-    /// The group has its settings.
+    /// The group's settings have been applied.
     is_configured: bool,
-    /// The workers are to leave the group and wait.
+    /// The workers must leave the group and wait.
     is_paused: bool,
     /// Where the operator has reset each partition to.
     pub(crate) reset_to: Option<BTreeMap<i32, i64>>,
-    /// A request of the reset went unanswered.
+    /// A reset request may have received no response, so it could still take effect later.
     pub(crate) may_reset_again: bool,
-    /// The idle group has its start offset.
+    /// The idle group's start offset has been set.
     has_idle_group: bool,
     /// Due times are binding before this time: no clock has jumped, and the operator has not turned delays off.
     delays_until: Duration,
@@ -61,11 +61,11 @@ pub(crate) struct Board {
     unreadable_due_times: BTreeMap<u64, u64>,
     /// The faults are over, and the workers accept every record.
     pub(crate) is_draining: bool,
-    /// The operator's verdict on the draining.
+    /// The result of the operator's wait for the queue to drain.
     pub(crate) drained: Option<Result<(), String>>,
 }
 
-/// A handle of a run's queue.
+/// A handle to a run's queue.
 #[derive(Clone)]
 pub(crate) struct Queue {
     pub(crate) plan: QueuePlan,
@@ -91,7 +91,8 @@ impl Queue {
         self.board.lock()
     }
 
-    /// Returns once the group has its settings. The topic is created after that, so every broker that knows it knows them too.
+    /// Waits until the group's settings are applied. The topic is created after that, so every broker that
+    /// knows the topic also knows the settings.
     pub(crate) async fn until_configured(&self, env: &SimEnv) {
         self.until(env, |board| board.is_configured).await;
     }
@@ -102,7 +103,8 @@ impl Queue {
         }
     }
 
-    /// Returns the header with the due time of a new record, if it gets one. A few have a value that is no time.
+    /// Returns the header with the due time of a new record, if it gets one. A few headers have a value that
+    /// is not a valid time.
     pub(crate) fn due_header(&self, env: &SimEnv) -> Option<(Bytes, Option<Bytes>)> {
         let after = |ms: u64| (env.world().true_wall_ms() + ms as i64).to_string();
         let value = if happens(env, self.plan.tomorrow_one_in) {
@@ -117,7 +119,8 @@ impl Queue {
         Some((Bytes::from_static(DUE_HEADER.as_bytes()), Some(value.into())))
     }
 
-    /// Notes a new record, which has this digest.
+    /// Remembers a new record if its due time is invalid. `whole` is the digest of the record with its
+    /// headers.
     pub(crate) fn note_record(&self, record: &ProducerRecord, whole: u64) {
         if record.headers.iter().any(|(_, value)| value.as_deref() == Some(NO_TIME.as_bytes())) {
             let contents = digest(record.key.as_deref(), record.value.as_deref(), std::iter::empty());

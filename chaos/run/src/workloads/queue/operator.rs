@@ -1,4 +1,5 @@
-//! The operator of a queue: it configures the group, resets its offsets, resolves blocked records, and in the end waits until the queue is drained.
+//! The operator of a queue. It configures the group, resets its offsets, resolves blocked records, and
+//! finally waits until the queue is drained.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -20,7 +21,7 @@ use crate::{
 const DELAY_SETTING: &str = "ottla.share.delay.header";
 /// How long a start offset may stand still while the queue is drained, beyond the time of a lock, a backoff and a delay.
 const STANDSTILL_MAX: Duration = Duration::from_secs(30);
-/// A queue whose start offsets keep moving is not waited for longer.
+/// The longest wait for a queue whose start offsets keep advancing.
 const DRAIN_MAX: Duration = Duration::from_secs(10);
 
 struct Operator {
@@ -38,9 +39,9 @@ pub(crate) async fn operate(env: SimEnv, queue: Queue, to: Target) {
     let (Operator { client, queue, .. }, plan) = (&operator, operator.queue.plan);
     let settings = group_settings(&plan);
     let changes: Vec<_> = settings.iter().map(|(name, value)| (*name, Some(value.as_str()))).collect();
-    operator.insist(|| client.alter_group_configs(GROUP, &changes)).await;
+    operator.retry_until_ok(|| client.alter_group_configs(GROUP, &changes)).await;
     queue.board().is_configured = true;
-    // A straggler is no member, so it would not wait for a reset.
+    // A straggler is not a group member, so it would not pause for a reset.
     for node in queue.cut_nodes.iter().filter(|_| plan.order != Order::Off && plan.reset_ms == 0) {
         let client = Client::new(env.clone(), operator.to.client_config());
         env.spawn("straggler", super::straggler::straggle(client, queue.clone(), *node));
@@ -49,7 +50,7 @@ pub(crate) async fn operate(env: SimEnv, queue: Queue, to: Target) {
         operator.create_dead_letter_topic().await;
     }
     let idle: Offsets = [((TOPIC.to_owned(), 0), 0)].into();
-    operator.insist(|| client.alter_share_offsets(IDLE_GROUP, &idle)).await;
+    operator.retry_until_ok(|| client.alter_share_offsets(IDLE_GROUP, &idle)).await;
     queue.board().has_idle_group = true;
     if 0 < plan.reset_ms {
         let at = Duration::from_millis(plan.reset_ms);
@@ -113,7 +114,7 @@ impl Operator {
     }
 
     /// Repeats a request until it succeeds.
-    async fn insist<T, F>(&self, mut request: impl FnMut() -> F) -> T
+    async fn retry_until_ok<T, F>(&self, mut request: impl FnMut() -> F) -> T
     where
         F: Future<Output = Result<T, ClientError>>,
     {
@@ -135,14 +136,17 @@ impl Operator {
                 created => created,
             }
         };
-        self.insist(create).await;
+        self.retry_until_ok(create).await;
     }
 
     /// Looks up the earliest (-2) or the latest (-1) offset of each partition.
     async fn offsets(&self, which: i64) -> BTreeMap<i32, i64> {
         let mut offsets = BTreeMap::new();
         for partition in 0..self.queue.partitions {
-            offsets.insert(partition, self.insist(|| self.client.list_offset(TOPIC, partition, which)).await);
+            offsets.insert(
+                partition,
+                self.retry_until_ok(|| self.client.list_offset(TOPIC, partition, which)).await,
+            );
         }
         offsets
     }
@@ -166,7 +170,7 @@ impl Operator {
             self.queue.board().may_reset_again |= !is_answered;
             altered
         };
-        self.insist(alter).await;
+        self.retry_until_ok(alter).await;
         let mut board = self.queue.board();
         (board.reset_to, board.is_paused) = (Some(targets), false);
     }
@@ -175,16 +179,17 @@ impl Operator {
     async fn drain(&self) -> Result<(), String> {
         let plan = self.queue.plan;
         let lock_ms = if plan.has_long_locks() { 0 } else { plan.lock_ms };
-        let patience = STANDSTILL_MAX + Duration::from_millis(lock_ms + 5 * plan.backoff_ms + plan.delay_ms);
+        let timeout = STANDSTILL_MAX + Duration::from_millis(lock_ms + 5 * plan.backoff_ms + plan.delay_ms);
         let lifts_delays =
             plan.has_delays() && (0 < plan.tomorrow_one_in || self.queue.board().delays_until < self.now());
         let (mut ends, began) = (self.offsets(-1).await, self.now());
         let mut moved: BTreeMap<i32, (Option<i64>, Duration)> = BTreeMap::new();
         while !ends.is_empty() {
-            // This is repeated, because a late copy of the first request could set the header again.
+            // This is repeated, because a delayed duplicate of the first request could set the header again.
             if lifts_delays {
                 self.queue.board().delays_until = Duration::ZERO;
-                self.insist(|| self.client.alter_group_configs(GROUP, &[(DELAY_SETTING, None)])).await;
+                self.retry_until_ok(|| self.client.alter_group_configs(GROUP, &[(DELAY_SETTING, None)]))
+                    .await;
             }
             self.client.env().sleep(PAUSE).await;
             let (offsets, now) = (self.client.share_offsets(GROUP).await, self.now());
@@ -197,11 +202,11 @@ impl Operator {
                     ends.remove(&partition);
                 } else if has_moved {
                     (*highest, *since) = (start, now);
-                } else if *since + patience < now {
+                } else if *since + timeout < now {
                     let statuses = self.client.describe_queues(GROUP, &[place]).await;
                     let state = offsets.as_ref().map(|_| statuses.into_values().next());
                     return Err(format!(
-                        "STUCK: the share group's start in {TOPIC}-{partition} stays below offset {end} for {patience:?}, although its workers accept every record: {state:?}"
+                        "STUCK: the share group's start in {TOPIC}-{partition} stays below offset {end} for {timeout:?}, although its workers accept every record: {state:?}"
                     ));
                 }
             }

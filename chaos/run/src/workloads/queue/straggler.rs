@@ -92,7 +92,8 @@ async fn session(client: &Client<SimEnv>, queue: &Queue, node: usize) -> Result<
     result
 }
 
-/// Adds the acquired records of a partition to the history. `common` has what they share.
+/// Adds the acquired records of a partition to the history. `common` has the fields that their deliveries
+/// share.
 fn note(queue: &Queue, data: &PartitionData, common: &Delivery) {
     let mut board = queue.board();
     for (_, batch) in

@@ -46,7 +46,7 @@ impl Supervisor {
         self.crashes = (0..self.queue.plan.workers).map(|worker| self.boot(worker)).collect();
     }
 
-    /// Leaves the workers alone from now on.
+    /// Stops crashing the workers.
     pub(crate) fn stop(&mut self) {
         self.crashes.clear();
     }
@@ -63,7 +63,7 @@ impl Supervisor {
         }
     }
 
-    /// Crashes and restarts the workers whose time has come.
+    /// Crashes and restarts the workers that are due.
     pub(crate) async fn supervise(&mut self, is_cut_off: impl Fn(&str) -> bool) {
         let has_long_locks = self.queue.plan.has_long_locks();
         if !self.is_draining && self.queue.board().is_draining {

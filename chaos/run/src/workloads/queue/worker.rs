@@ -59,7 +59,8 @@ impl Worker {
         self.env.world().elapsed()
     }
 
-    /// Whether the worker does something other than accept, as it does one time in `one_in` until the queue is drained.
+    /// Decides whether the worker departs from its normal behaviour: one time in `one_in`, and never while
+    /// the queue is drained.
     fn deviates(&self, one_in: u64) -> bool {
         !self.queue.board().is_draining && happens(&self.env, one_in)
     }
@@ -91,12 +92,12 @@ impl Worker {
                 continue;
             };
             let held: Vec<_> = records.into_iter().map(|record| (self.note(&record), record)).collect();
-            let is_told = {
+            let must_close = {
                 let board = self.queue.board();
                 board.is_paused || board.is_draining != was_draining
             };
-            // The end of the session must release what the worker holds now.
-            if is_told || closes_at.is_some_and(|at| at <= self.now()) {
+            // Closing the session must release the records that the worker holds now.
+            if must_close || closes_at.is_some_and(|at| at <= self.now()) {
                 break;
             }
             if !held.is_empty() {
@@ -213,7 +214,7 @@ impl Worker {
             |(_, record): &(usize, ShareRecord)| (record.partition, record.offset, record.delivery_count);
         pending.sort_by_key(key);
         for same in pending.chunk_by(|a, b| key(a) == key(b)) {
-            // A report does not tell two deliveries with the same count apart.
+            // A report cannot distinguish two deliveries with the same delivery count.
             let [(at, record)] = same else { continue };
             let outcome = match report.outcome(record) {
                 Some(Outcome::Confirmed) => queue::Outcome::Confirmed(now),
@@ -229,7 +230,8 @@ impl Worker {
                 }
             };
             let mut board = self.queue.board();
-            board.deliveries[*at].acknowledgements.last_mut().expect("it was acknowledged").outcome = outcome;
+            board.deliveries[*at].acknowledgements.last_mut().expect("the record was acknowledged").outcome =
+                outcome;
         }
     }
 }

@@ -12,7 +12,7 @@ use ottla_core::env::Env;
 use ottla_sim::SimEnv;
 use parking_lot::Mutex;
 
-use super::{GROUP_IN_ADDED, TOPIC, create_topic, draw};
+use super::{GROUP_IN_ADDED, TOPIC, create_topic, random_below};
 use crate::{
     plan::SharedPlan,
     workloads::{group::REBALANCE, notebook::Notebook, queue::Queue, target::Target},
@@ -28,11 +28,11 @@ pub(super) async fn consume(
 ) {
     let env = client.env().clone();
     create_topic(&client, &plan, queue.as_ref(), &to).await;
-    // The last offset of each partition since the assignment has changed.
+    // The last offset read from each partition since the assignment last changed.
     let last = Arc::new(Mutex::new(BTreeMap::<i32, i64>::new()));
     let forgotten = last.clone();
     // A classic group looks for new partitions only every five minutes.
-    let is_classic = draw(&env, 2) == 0 && !to.adds_partition;
+    let is_classic = random_below(&env, 2) == 0 && !to.adds_partition;
     let config = GroupConfig {
         protocol: if is_classic { Protocol::Classic } else { Protocol::Consumer },
         session_timeout: to.group_session,
@@ -63,7 +63,7 @@ pub(super) async fn consume(
         }
         // A member that lags reads what compaction has changed.
         let pause_ms = match polled {
-            Ok(_) if draw(&env, 100) == 0 && to.fetch_bytes > 1 => draw(&env, 3_000),
+            Ok(_) if random_below(&env, 100) == 0 && to.fetch_bytes > 1 => random_below(&env, 3_000),
             Ok(_) if to.fetch_bytes == 1 => 0,
             Ok(_) | Err(_) => 100,
         };

@@ -18,9 +18,10 @@ use crate::{
 };
 
 const TOPIC: &str = Topic::Shared.name();
-/// The name under which the members' progress counts: one alone may have no partition.
+/// The name under which the members' progress is counted together, because a single member may have no
+/// partition.
 pub(crate) const GROUP: &str = "the group of the shared topic";
-/// The name under which their progress in a partition that the operator has added counts too.
+/// The name under which the members' progress is also counted in a partition that the operator has added.
 pub(crate) const GROUP_IN_ADDED: &str = "the group of the shared topic in its new partition";
 
 /// The nodes of a plan's producers, of its transactional producers, and of its members.
@@ -71,6 +72,6 @@ async fn create_topic(client: &Client<SimEnv>, plan: &SharedPlan, queue: Option<
     }
 }
 
-fn draw(env: &SimEnv, below: u64) -> u64 {
+fn random_below(env: &SimEnv, below: u64) -> u64 {
     env.random_u64() % below
 }

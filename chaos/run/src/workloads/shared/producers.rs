@@ -11,7 +11,7 @@ use ottla_client::{
 use ottla_core::env::Env;
 use ottla_sim::SimEnv;
 
-use super::{TOPIC, create_topic, draw};
+use super::{TOPIC, create_topic, random_below};
 use crate::{
     plan::SharedPlan,
     workloads::{
@@ -22,7 +22,7 @@ use crate::{
     },
 };
 
-/// Makes the records of one client.
+/// Generates the records of one client.
 pub(super) struct Source {
     env: SimEnv,
     plan: SharedPlan,
@@ -31,7 +31,7 @@ pub(super) struct Source {
     count: u64,
 }
 
-/// What the log must have of a record once it is acknowledged.
+/// What the log must contain for a record once it is acknowledged.
 pub(super) struct Expected {
     digest: u64,
     timestamp: Option<i64>,
@@ -51,9 +51,9 @@ impl Source {
     /// The configuration of the client's producer.
     pub(super) fn config(&self) -> ProducerConfig {
         ProducerConfig {
-            linger: Duration::from_millis(draw(&self.env, 3)),
+            linger: Duration::from_millis(random_below(&self.env, 3)),
             codec: [Codec::None, Codec::None, Codec::Lz4, Codec::Snappy, Codec::Zstd]
-                [draw(&self.env, 5) as usize],
+                [random_below(&self.env, 5) as usize],
             delivery_timeout: Duration::from_secs(10),
             ..ProducerConfig::default()
         }
@@ -61,8 +61,8 @@ impl Source {
 
     /// The next few records, after a pause. A header makes each of them unique.
     pub(super) async fn next(&mut self) -> Vec<(ProducerRecord, Expected)> {
-        let count = 1 + draw(&self.env, 4);
-        self.env.sleep(Duration::from_millis(draw(&self.env, 2 * count * self.plan.every_ms))).await;
+        let count = 1 + random_below(&self.env, 4);
+        self.env.sleep(Duration::from_millis(random_below(&self.env, 2 * count * self.plan.every_ms))).await;
         (0..count).map(|_| self.record()).collect()
     }
 
@@ -71,20 +71,20 @@ impl Source {
         self.count += 1;
         let label = Bytes::from(format!("{}-{:05}", self.notebook.client(), self.count));
         // Low keys are written often, so high ones keep their last record for long.
-        let mut key = draw(env, 1 + draw(env, plan.keys));
+        let mut key = random_below(env, 1 + random_below(env, plan.keys));
         // Other keys are in use for a second only, so that no later record repairs what compaction does to them.
-        if 20 <= plan.keys && draw(env, 2) == 0 {
-            key = plan.keys + draw(env, 10) + 10 * (env.wall().0 as u64 / 1_000 % 1_000);
+        if 20 <= plan.keys && random_below(env, 2) == 0 {
+            key = plan.keys + random_below(env, 10) + 10 * (env.wall().0 as u64 / 1_000 % 1_000);
         }
         let mut headers = vec![(Bytes::from_static(b"id"), Some(label.clone()))];
-        headers.extend((draw(env, 4) == 0).then(|| (Bytes::from_static(b"null"), None)));
+        headers.extend((random_below(env, 4) == 0).then(|| (Bytes::from_static(b"null"), None)));
         headers.extend(self.queue.as_ref().and_then(|queue| queue.due_header(env)));
         let mut record = ProducerRecord {
             topic: TOPIC.to_owned(),
             partition: Some((key % plan.partitions as u64) as i32),
             timestamp: timestamp(made(plan.timestamps, env), env.wall()).or(Some(env.wall().0)),
             key: Some(format!("k{key}").into()),
-            value: match draw(env, 12) {
+            value: match random_below(env, 12) {
                 0 | 1 => None,
                 2 => Some(Bytes::new()),
                 _ => Some(label),
@@ -132,14 +132,14 @@ pub(super) async fn produce(
         let mut sent = Vec::new();
         for (mut record, expected) in source.next().await {
             let added = notebook.notes().added_partition;
-            record.partition = added.filter(|_| draw(&env, 3) == 0).or(record.partition);
+            record.partition = added.filter(|_| random_below(&env, 3) == 0).or(record.partition);
             sent.push((producer.post(record).await, expected));
         }
         for (receipt, expected) in sent {
             source.settle(receipt, expected).await.inspect(|_| notebook.succeeded());
         }
-        if at % 3 == 2 && draw(&env, 8) == 0 {
-            env.sleep(Duration::from_millis(draw(&env, 4_000))).await;
+        if at % 3 == 2 && random_below(&env, 8) == 0 {
+            env.sleep(Duration::from_millis(random_below(&env, 4_000))).await;
         }
     }
 }

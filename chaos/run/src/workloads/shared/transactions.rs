@@ -13,7 +13,7 @@ use ottla_client::{
 use ottla_core::env::Env;
 use ottla_sim::SimEnv;
 
-use super::{TOPIC, create_topic, draw, producers::Source};
+use super::{TOPIC, create_topic, producers::Source, random_below};
 use crate::{
     plan::SharedPlan,
     workloads::{notebook::Notebook, queue::Queue, target::Target},
@@ -23,11 +23,12 @@ struct Writer {
     client: Client<SimEnv>,
     source: Source,
     notebook: Notebook,
-    /// Its present group. It takes a new one now and then, because the first offset of a group is a case of its own.
+    /// The writer's current group. It changes now and then, because the first commit of a group is a special
+    /// case.
     group: String,
     /// The offset of that group for partition 0.
     register: Register,
-    /// The value of its latest commit.
+    /// The offset in the writer's latest commit.
     value: i64,
 }
 
@@ -57,7 +58,7 @@ pub(super) async fn write(
 
 impl Writer {
     fn happens(&self, one_in: u64) -> bool {
-        draw(self.client.env(), one_in) == 0
+        random_below(self.client.env(), one_in) == 0
     }
 
     fn next_offsets(&mut self) -> Offsets {
@@ -65,11 +66,11 @@ impl Writer {
         [((TOPIC.to_owned(), 0), self.value)].into()
     }
 
-    /// Writes a transaction, and says whether its producer can go on.
+    /// Writes a transaction, and returns whether the producer can be used again.
     async fn write_one(&mut self, producer: &mut TransactionalProducer<SimEnv>) -> bool {
         producer.begin().expect("no transaction is open");
         let mut places = Vec::new();
-        for _ in 0..=draw(self.client.env(), 2) {
+        for _ in 0..=random_below(self.client.env(), 2) {
             let mut sent = Vec::new();
             for (record, expected) in self.source.next().await {
                 sent.push((producer.post(record).await, expected));
@@ -95,15 +96,15 @@ impl Writer {
         }
         // Segments roll and compaction runs while the transaction is open.
         if self.happens(12) {
-            self.client.env().sleep(Duration::from_millis(draw(self.client.env(), 2_500))).await;
+            self.client.env().sleep(Duration::from_millis(random_below(self.client.env(), 2_500))).await;
         }
         let commits = is_sound && !self.happens(3);
-        let (outcome, goes_on) = match if commits { producer.commit().await } else { producer.abort().await }
-        {
-            Ok(()) => (Some(commits), true),
-            Err(TransactionError::Abort(_)) => (Some(false), producer.abort().await.is_ok()),
-            Err(TransactionError::End(_)) => ((!commits).then_some(false), false),
-        };
+        let (outcome, is_usable) =
+            match if commits { producer.commit().await } else { producer.abort().await } {
+                Ok(()) => (Some(commits), true),
+                Err(TransactionError::Abort(_)) => (Some(false), producer.abort().await.is_ok()),
+                Err(TransactionError::End(_)) => ((!commits).then_some(false), false),
+            };
         match (pending, outcome) {
             // A transaction that commits was still open when its offset was read.
             (Some(value), Some(true)) if hides_pending => self.notebook.found(format!(
@@ -119,12 +120,12 @@ impl Writer {
                 self.notebook.received(TOPIC, partition, None, Response::Ended { offset, is_committed });
             }
         }
-        if goes_on {
+        if is_usable {
             self.notebook.succeeded();
         }
         self.read_offset(true).await;
         // Some producers are replaced by a new instance.
-        goes_on && !self.happens(20)
+        is_usable && !self.happens(20)
     }
 
     /// Sometimes commits an offset outside of any transaction.
@@ -147,7 +148,7 @@ impl Writer {
         Some(Some(position.offset).filter(|offset| 0 <= *offset))
     }
 
-    /// Sometimes asks for a stable offset, and says whether there is one.
+    /// Sometimes asks for a stable offset, and returns whether that request succeeded.
     async fn has_stable_offset(&self) -> bool {
         self.happens(2) && self.stable_offset().await.is_some()
     }

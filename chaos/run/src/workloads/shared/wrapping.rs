@@ -24,7 +24,7 @@ use ottla_net::messages::{
 };
 use ottla_sim::SimEnv;
 
-use super::{TOPIC, create_topic, draw, producers::Source};
+use super::{TOPIC, create_topic, producers::Source, random_below};
 use crate::{
     plan::SharedPlan,
     workloads::{notebook::Notebook, queue::Queue, sticky::leader_of, target::Target},
@@ -33,7 +33,8 @@ use crate::{
 /// The label of its records. As with the other producers without transactions, it begins with `s`.
 pub(super) const NAME: &str = "swrap";
 
-/// The wrap comes within the first half of the records of a producer id.
+/// The number of records written under one producer id. The sequence number wraps within the first half of
+/// them.
 const RECORDS_PER_ID: u64 = 16;
 const PAUSE: Duration = Duration::from_millis(200);
 
@@ -60,7 +61,7 @@ pub(super) async fn produce(
     let must_accept =
         to.keeps_acknowledged && to.remembers_producers && !plan.deletes() && !to.changes_cleanup;
     let source = Source::new(&env, plan, queue, &notebook);
-    let partition = draw(&env, plan.partitions as u64) as i32;
+    let partition = random_below(&env, plan.partitions as u64) as i32;
     let mut producer = WrappingProducer { client, source, notebook, partition, leader: None };
     loop {
         match producer.write_under_new_id().await {
@@ -80,7 +81,7 @@ impl WrappingProducer {
         let request = InitProducerIdRequest { transactional_id: None, ..Default::default() };
         let response: InitProducerIdResponse = self.client.call(ApiKey::InitProducerId, &request).await?;
         check(response.error_code, None)?;
-        let first = i32::MAX - draw(self.client.env(), RECORDS_PER_ID / 2) as i32;
+        let first = i32::MAX - random_below(self.client.env(), RECORDS_PER_ID / 2) as i32;
         let mut count = 0;
         while count < RECORDS_PER_ID as i32 {
             let mut records = self.source.next().await;

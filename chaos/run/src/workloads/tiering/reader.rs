@@ -12,7 +12,7 @@ use ottla_sim::SimEnv;
 
 use crate::workloads::{notebook::Notebook, target::Target};
 
-/// The polls of one visit. They are enough to cross segments, and to start reading ahead.
+/// The number of polls in one visit. It is enough to cross segment boundaries, and to start read-ahead.
 const POLLS: usize = 6;
 const FETCH_BYTES: i32 = 1_500;
 const VISIT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -26,14 +26,18 @@ pub(super) fn digest_of(record: &ConsumerRecord) -> u64 {
 /// Reads committed records until its node goes down.
 pub(crate) async fn read(env: SimEnv, to: Target, notebook: Notebook) {
     let client = Client::new(env.clone(), to.client_config());
-    let draw = |below: u64| env.random_u64() % below;
+    let random_below = |below: u64| env.random_u64() % below;
     env.sleep(Duration::from_secs(2)).await;
     loop {
-        env.sleep(Duration::from_millis(100 + draw(600))).await;
-        let (topic, partitions) = to.tiered[draw(to.tiered.len() as u64) as usize];
-        let age_ms = draw(1 + env.world().elapsed().as_millis() as u64) as i64;
-        let from = if draw(2) == 0 { Position::Earliest } else { Position::Timestamp(env.wall().0 - age_ms) };
-        let visit = visit(&client, topic.name(), draw(partitions as u64) as i32, from, &notebook);
+        env.sleep(Duration::from_millis(100 + random_below(600))).await;
+        let (topic, partitions) = to.tiered[random_below(to.tiered.len() as u64) as usize];
+        let age_ms = random_below(1 + env.world().elapsed().as_millis() as u64) as i64;
+        let from = if random_below(2) == 0 {
+            Position::Earliest
+        } else {
+            Position::Timestamp(env.wall().0 - age_ms)
+        };
+        let visit = visit(&client, topic.name(), random_below(partitions as u64) as i32, from, &notebook);
         until(env.sleep(VISIT_TIMEOUT), visit).await;
     }
 }

@@ -1,4 +1,4 @@
-//! Restores a cluster of one node from a bucket, starts it, and reads what it has.
+//! Restores a single-node cluster from a bucket, starts it, and reads its contents.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -22,7 +22,7 @@ use crate::{
 
 /// The restored node.
 pub(crate) const NODE: &str = "restored";
-const PATIENCE: Duration = Duration::from_secs(30);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(30);
 
 const USUAL_LOSSES: [&str; 6] = [
     "these records are not in the bucket",
@@ -46,7 +46,7 @@ pub(crate) struct RestoredLog {
     pub(crate) committed: BTreeMap<i64, String>,
 }
 
-/// What a restored cluster has.
+/// The contents of a restored cluster.
 #[derive(Default)]
 pub(crate) struct Restored {
     pub(crate) logs: BTreeMap<Place, RestoredLog>,
@@ -66,7 +66,8 @@ pub(crate) async fn restore_node(
         match restore(&env, &config, &options, &mut |_: &str| ()).await {
             Ok(report) => {
                 env.world().remark(NODE, format_args!("restore: {report:?}"));
-                // Any restore can lack the newest records, which the comparison judges.
+                // Any restore may lack the newest records. The comparison with the original logs checks those
+                // losses.
                 let is_usual = |loss: &&String| USUAL_LOSSES.iter().any(|usual| loss.contains(usual));
                 let refusal = refusal.and(report.losses.iter().find(|loss| !is_usual(loss)).cloned());
                 return (Some(report), refusal);
@@ -100,7 +101,8 @@ async fn read(client: &Client<SimEnv>, report: &Report, restored: &mut Restored)
     for topic in report.topics.iter().filter(|topic| !topic.name.starts_with(SIDE_TOPIC)) {
         for (&(start, end), index) in topic.partitions.iter().zip(0..) {
             let place = (topic.name.clone(), index);
-            let log_end = client.retry_for(PATIENCE, || client.list_offset(&topic.name, index, -1)).await?;
+            let log_end =
+                client.retry_for(RETRY_TIMEOUT, || client.list_offset(&topic.name, index, -1)).await?;
             let all = records(client, &place, start..log_end, false).await?;
             let committed = match topic.name == Topic::History.name() {
                 true => Vec::new(),
@@ -116,10 +118,10 @@ async fn read(client: &Client<SimEnv>, report: &Report, restored: &mut Restored)
     }
     let has = |group: &str| report.groups.iter().any(|restored| restored == group);
     for group in [group::GROUP, Topic::Shared.name(), COPIER].into_iter().filter(|group| has(group)) {
-        restored.offsets.insert(group, client.retry_for(PATIENCE, || client.committed(group)).await?);
+        restored.offsets.insert(group, client.retry_for(RETRY_TIMEOUT, || client.committed(group)).await?);
     }
     if has(queue::GROUP) {
-        let offsets = match client.retry_for(PATIENCE, || client.share_offsets(queue::GROUP)).await {
+        let offsets = match client.retry_for(RETRY_TIMEOUT, || client.share_offsets(queue::GROUP)).await {
             Err(ClientError::Broker(ErrorCode::GroupIdNotFound, _)) => BTreeMap::new(),
             offsets => offsets?,
         };

@@ -29,9 +29,9 @@ use crate::common::{settings::topic_configs, slot::slot};
 
 pub use ottla_chaos_check::transactions as check;
 
-/// Where transactions are written, and where they are copied to.
+/// The topic that transactions write to, and the topic that committed records are copied to.
 pub(crate) const TOPICS: [&str; 2] = ["written", "copied"];
-/// The name under which the copying client keeps how far it is.
+/// The transactional id and the group id of the copying client.
 pub(crate) const COPIER: &str = "copier";
 
 /// All transactions of a run.
@@ -52,12 +52,12 @@ fn config() -> ProducerConfig {
 
 async fn create_topics<E: Env>(client: &Client<E>, to: &Target) {
     for topic in TOPICS {
-        let is_there = |made: &Result<(), ClientError>| {
+        let exists = |made: &Result<(), ClientError>| {
             let text = made.as_ref().err().map(ToString::to_string);
             text.is_none_or(|why| why.contains("TOPIC_ALREADY_EXISTS"))
         };
         let configs = topic_configs(to.tiering, topic, Vec::new());
-        while !is_there(&client.create_topic(topic, PARTITIONS, to.replicas, &configs).await) {
+        while !exists(&client.create_topic(topic, PARTITIONS, to.replicas, &configs).await) {
             client.env().sleep(Duration::from_millis(100)).await;
         }
     }
@@ -70,8 +70,8 @@ fn begin(transactions: &Transactions) -> usize {
     all.len() - 1
 }
 
-/// Tells the trace the answer to a commit or an abort.
-fn tell_end<T>(env: &impl Env, name: &str, commits: bool, ended: &Result<T, impl Display>) {
+/// Annotates the trace with the response to a commit or an abort.
+fn trace_end<T>(env: &impl Env, name: &str, commits: bool, ended: &Result<T, impl Display>) {
     let end = if commits { "commit" } else { "abort" };
     match ended {
         Ok(_) => env.remark(format_args!("transaction: is told that the {end} of {name} is done")),
@@ -79,7 +79,7 @@ fn tell_end<T>(env: &impl Env, name: &str, commits: bool, ended: &Result<T, impl
     }
 }
 
-/// Writes one transaction after the other until it is told to stop.
+/// Writes one transaction after another until `stop` is set.
 pub(crate) async fn write<E: Env>(
     env: E,
     to: Target,
@@ -101,21 +101,22 @@ pub(crate) async fn write<E: Env>(
     }
 }
 
-/// Writes a transaction; says whether its producer can go on.
+/// Writes a transaction, and returns whether the producer can be used again.
 async fn write_one<E: Env>(
     env: &E,
     producer: &mut TransactionalProducer<E>,
     at: usize,
     transactions: &Transactions,
 ) -> bool {
-    producer.begin().expect("none is open");
+    producer.begin().expect("no transaction is open");
     let number = begin(transactions);
     for n in 0..=env.random_u64() % 5 {
         let (partition, value) =
             ((env.random_u64() % PARTITIONS as u64) as i32, format!("t{at}-{number:05}-{n}"));
         transactions.lock()[number].records.push((partition, value.clone()));
         let record = ProducerRecord { partition: Some(partition), ..ProducerRecord::new(TOPICS[0], value) };
-        // Whether it is stored is known at the end.
+        // The outcome of the transaction determines whether the record was stored, so its receipt is not
+        // needed.
         drop(producer.post(record).await);
         if env.random_u64().is_multiple_of(16) {
             env.sleep(Duration::from_millis(env.random_u64() % 2_000)).await;
@@ -123,24 +124,24 @@ async fn write_one<E: Env>(
     }
     let commits = !env.random_u64().is_multiple_of(4);
     let ended = if commits { producer.commit().await } else { producer.abort().await };
-    tell_end(env, &format!("t{at}-{number:05}"), commits, &ended);
-    let (is_committed, goes_on) = match ended {
+    trace_end(env, &format!("t{at}-{number:05}"), commits, &ended);
+    let (is_committed, is_usable) = match ended {
         Ok(()) => (Some(commits), true),
         Err(TransactionError::Abort(_)) => (Some(false), producer.abort().await.is_ok()),
         Err(TransactionError::End(_)) if commits => (None, false),
         Err(TransactionError::End(_)) => (Some(false), false),
     };
     transactions.lock()[number].is_committed = is_committed;
-    goes_on
+    is_usable
 }
 
-/// Copies what is committed, each record with how far it has read, until it is told to stop; or, if nobody tells it, until
-/// everything is copied.
+/// Copies committed records, and commits the consumed offsets in the same transactions. Runs until `stop` is
+/// set or, without `stop`, until everything is copied.
 pub(crate) async fn copy<E: Env>(env: E, to: Target, stop: Option<Arc<AtomicBool>>) {
     let client = client(&env, &to);
-    let is_told = || stop.as_ref().is_some_and(|stop| stop.load(Ordering::Relaxed));
-    while !is_told() {
-        let copied = copy_some(&env, &client, &is_told, stop.is_none()).await;
+    let should_stop = || stop.as_ref().is_some_and(|stop| stop.load(Ordering::Relaxed));
+    while !should_stop() {
+        let copied = copy_some(&env, &client, &should_stop, stop.is_none()).await;
         if let Err(e) = &copied {
             env.remark(format_args!("stuck: cannot copy: {e}"));
         }
@@ -154,10 +155,11 @@ pub(crate) async fn copy<E: Env>(env: E, to: Target, stop: Option<Arc<AtomicBool
 async fn copy_some<E: Env>(
     env: &E,
     client: &Client<E>,
-    is_told: &impl Fn() -> bool,
+    should_stop: &impl Fn() -> bool,
     ends: bool,
 ) -> Result<bool, TransactionError> {
-    // First of all: it ends what the copier before it has left open, and only then its offsets are certain.
+    // The producer is created first, because that ends the previous copier's open transaction. Only then are
+    // the committed offsets stable.
     let mut producer = TransactionalProducer::create(client.clone(), COPIER, config()).await?;
     let committed = client.stable_offsets(COPIER).await?;
     let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
@@ -167,7 +169,7 @@ async fn copy_some<E: Env>(
             .assign(TOPICS[0], partition, at.map_or(Position::Earliest, |at| Position::Offset(*at)))
             .await?;
     }
-    while !is_told() {
+    while !should_stop() {
         let records = consumer.poll_up_to(20).await?;
         if records.is_empty() {
             let mut is_all = ends;
@@ -206,7 +208,8 @@ async fn copy_some<E: Env>(
     Ok(false)
 }
 
-/// Ends what writers have left open, copies the rest, and reads both topics. Transactions of zombies end by their time-out.
+/// Ends the writers' open transactions, copies the remaining records, and reads both topics. Transactions of
+/// zombies end by timing out.
 async fn end_and_read<E: Env>(env: E, to: Target, writers: usize) -> Result<Found, String> {
     let client = client(&env, &to);
     let deadline = env.now() + Duration::from_secs(60);
@@ -223,7 +226,7 @@ async fn end_and_read<E: Env>(env: E, to: Target, writers: usize) -> Result<Foun
             let end = client.retry(deadline, || client.list_offset(topic, partition, -1)).await;
             let end = end.map_err(unreadable)?;
             let mut consumer = Consumer::new(client.clone(), ConsumerConfig::default());
-            // The partition may have another leader since.
+            // The partition's leader may have changed since the last request.
             let start = client.retry(deadline, || client.list_offset(topic, partition, -2)).await;
             let start = Position::Offset(start.map_err(unreadable)?);
             consumer.assign(topic, partition, start).await.map_err(unreadable)?;
@@ -245,7 +248,8 @@ async fn end_and_read<E: Env>(env: E, to: Target, writers: usize) -> Result<Foun
     Ok(found)
 }
 
-/// Begins to end what is open and to read what is there then, and returns how the result is taken.
+/// Spawns a task that ends the open transactions and reads both topics. Returns a function that polls for the
+/// result.
 pub(crate) fn finish(
     world: &World,
     to: Target,

@@ -36,7 +36,7 @@ use super::TOPICS;
 
 /// `transaction.timeout.ms`.
 pub(super) const TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a request is tried again, and the pause between two tries.
+/// How long a request is retried. `PAUSE` separates the attempts.
 const TRIES_FOR: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(50);
 
@@ -49,7 +49,7 @@ pub(super) enum Version {
     Two = 2,
 }
 
-/// A producer.
+/// A producer id with its epoch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Identity {
     pub(super) id: ProducerId,
@@ -76,7 +76,7 @@ pub(super) struct Wire<E: Env> {
     pub(super) client: Client<E>,
     pub(super) id: Str,
     pub(super) version: Version,
-    /// A request of this epoch had no answer, and may still arrive.
+    /// A request of this epoch received no response, and may still reach its broker.
     pub(super) has_unanswered: bool,
     connections: BTreeMap<To, Arc<Connection<E>>>,
 }
@@ -86,7 +86,8 @@ impl<E: Env> Wire<E> {
         Wire { client, id: Str::from(id), version, has_unanswered: false, connections: BTreeMap::new() }
     }
 
-    /// Becomes the producer of the transactional id: earlier ones are fenced, and their open transaction is aborted.
+    /// Initializes a producer for the transactional id. That fences earlier producers, and aborts their open
+    /// transaction.
     pub(super) async fn init(&mut self) -> Result<Identity, ClientError> {
         let producer = self.renew(Identity { id: ProducerId(-1), epoch: -1 }).await?;
         self.has_unanswered = false;
@@ -106,12 +107,12 @@ impl<E: Env> Wire<E> {
             producer_epoch: known.epoch,
             ..Default::default()
         };
-        let code = |answer: &InitProducerIdResponse| answer.error_code;
-        let answer = self.ask(To::Coordinator, ApiKey::InitProducerId, [4, 5], &request, code).await?;
-        Ok(Identity { id: ProducerId(answer.producer_id), epoch: answer.producer_epoch })
+        let code = |response: &InitProducerIdResponse| response.error_code;
+        let response = self.ask(To::Coordinator, ApiKey::InitProducerId, [4, 5], &request, code).await?;
+        Ok(Identity { id: ProducerId(response.producer_id), epoch: response.producer_epoch })
     }
 
-    /// Adds a record's partition to the transaction, where that is the client's job.
+    /// Adds a record's partition to the transaction. Only version 1 requires that of the client.
     pub(super) async fn add(&mut self, record: &Record) -> Result<(), ClientError> {
         if self.version == Version::Two {
             return Ok(());
@@ -125,8 +126,8 @@ impl<E: Env> Wire<E> {
             v3_and_below_topics: vec![topic],
             ..Default::default()
         };
-        let code = |answer: &AddPartitionsToTxnResponse| {
-            answer.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
+        let code = |response: &AddPartitionsToTxnResponse| {
+            response.results_by_topic_v3_and_below[0].results_by_partition[0].partition_error_code
         };
         self.ask(To::Coordinator, ApiKey::AddPartitionsToTxn, [3, 3], &request, code).await.map(drop)
     }
@@ -151,10 +152,10 @@ impl<E: Env> Wire<E> {
             }],
             ..Default::default()
         };
-        let code = |answer: &ProduceResponse| answer.responses[0].partition_responses[0].error_code;
-        let answer =
+        let code = |response: &ProduceResponse| response.responses[0].partition_responses[0].error_code;
+        let response =
             self.ask(To::Leader(record.partition), ApiKey::Produce, [11, 12], &request, code).await?;
-        Ok(answer.responses[0].partition_responses[0].base_offset)
+        Ok(response.responses[0].partition_responses[0].base_offset)
     }
 
     /// Ends a transaction, and returns the producer of the next one.
@@ -165,18 +166,18 @@ impl<E: Env> Wire<E> {
             producer_epoch: producer.epoch,
             committed: commits,
         };
-        let code = |answer: &EndTxnResponse| answer.error_code;
-        let answer = self.ask(To::Coordinator, ApiKey::EndTxn, [4, 5], &request, code).await?;
+        let code = |response: &EndTxnResponse| response.error_code;
+        let response = self.ask(To::Coordinator, ApiKey::EndTxn, [4, 5], &request, code).await?;
         Ok(match self.version {
             Version::One => producer,
-            Version::Two => Identity { id: ProducerId(answer.producer_id), epoch: answer.producer_epoch },
+            Version::Two => Identity { id: ProducerId(response.producer_id), epoch: response.producer_epoch },
         })
     }
 
     /// Returns an epoch that the coordinator has reached.
     pub(super) async fn coordinator_epoch(&self) -> Result<i32, ClientError> {
-        let told = self.client.refresh(&["__transaction_state"]).await?;
-        let partitions = told.topics.first().map_or(&[][..], |topic| &topic.partitions);
+        let response = self.client.refresh(&["__transaction_state"]).await?;
+        let partitions = response.topics.first().map_or(&[][..], |topic| &topic.partitions);
         let index = partition_of(&self.id, partitions.len().max(1) as i32);
         Ok(partitions.iter().find(|p| p.partition_index == index).map_or(0, |p| p.leader_epoch))
     }
@@ -200,11 +201,13 @@ impl<E: Env> Wire<E> {
             transaction_version: self.version as i8,
         };
         let request = WriteTxnMarkersRequest { markers: vec![marker] };
-        let code = |answer: &WriteTxnMarkersResponse| answer.markers[0].topics[0].partitions[0].error_code;
+        let code =
+            |response: &WriteTxnMarkersResponse| response.markers[0].topics[0].partitions[0].error_code;
         self.ask(To::Leader(partition), ApiKey::WriteTxnMarkers, [1, 2], &request, code).await.map(drop)
     }
 
-    /// Asks until the answer is final. `versions` has the API's version for each version of the protocol.
+    /// Sends a request, and retries it for up to `TRIES_FOR` while the error is retriable. `versions` has the
+    /// API's version for each version of the transaction protocol.
     async fn ask<Q: Message, A: Message>(
         &mut self,
         to: To,
@@ -216,13 +219,13 @@ impl<E: Env> Wire<E> {
         let (version, deadline) = (versions[self.version as usize - 1], self.client.env().now() + TRIES_FOR);
         loop {
             let asked = async { self.connect(to).await?.call_version(api, version, request).await }.await;
-            let answered = asked.and_then(|answer| check(code(&answer), None).map(|()| answer));
-            if let Err(e) = &answered {
+            let result = asked.and_then(|response| check(code(&response), None).map(|()| response));
+            if let Err(e) = &result {
                 self.client.env().remark(format_args!("transaction: fails with {}: {e}", api.spec().name));
             }
-            let e = match answered {
+            let e = match result {
                 Err(e) if e.is_retriable() => e,
-                answered => return answered,
+                result => return result,
             };
             if !matches!(e, ClientError::Broker(ErrorCode::ConcurrentTransactions, _)) {
                 self.has_unanswered = true;
@@ -244,17 +247,17 @@ impl<E: Env> Wire<E> {
             To::Coordinator => {
                 let coordinator_keys = vec![self.id.clone()];
                 let request = FindCoordinatorRequest { key_type: 1, coordinator_keys, ..Default::default() };
-                let told: FindCoordinatorResponse =
+                let response: FindCoordinatorResponse =
                     self.client.call(ApiKey::FindCoordinator, &request).await?;
-                let found = &told.coordinators[0];
+                let found = &response.coordinators[0];
                 check(found.error_code, None)?;
                 format!("{}:{}", found.host, found.port)
             }
             To::Leader(index) => {
-                let told = self.client.refresh(&TOPICS[..1]).await?;
-                let mut partitions = told.topics.iter().flat_map(|topic| &topic.partitions);
+                let response = self.client.refresh(&TOPICS[..1]).await?;
+                let mut partitions = response.topics.iter().flat_map(|topic| &topic.partitions);
                 let leader = partitions.find(|p| p.partition_index == index).map(|p| p.leader_id);
-                let found = told.brokers.iter().find(|broker| Some(broker.node_id) == leader);
+                let found = response.brokers.iter().find(|broker| Some(broker.node_id) == leader);
                 let found = found.ok_or(ClientError::Broker(ErrorCode::LeaderNotAvailable, String::new()))?;
                 format!("{}:{}", found.host, found.port)
             }

@@ -1,7 +1,9 @@
-//! A writer whose requests come late or twice, and who goes on after its time-out or after it was replaced.
+//! A transactional writer whose requests arrive late or twice, and which continues after it has timed out or
+//! was replaced.
 //!
-//! A network delays a request past the end of its transaction very rarely. This writer does so on purpose, as far as the
-//! protocol promises to bear it: version 1 cannot tell a late request from one of the next transaction (KAFKA-17754).
+//! A network very rarely delays a request past the end of its transaction. This writer does so on purpose, as
+//! far as the protocol guarantees to tolerate it: version 1 cannot distinguish a late request from one of the
+//! next transaction (KAFKA-17754).
 
 use std::{
     sync::{
@@ -20,41 +22,41 @@ use ottla_core::{env::Env, record::marker::Marker, types::Mono};
 use super::{
     TOPICS, Transactions, begin,
     check::Written,
-    client, create_topics, tell_end,
+    client, create_topics, trace_end,
     wire::{Identity, Record, TIMEOUT, Version, Wire},
 };
 use crate::workloads::target::{PARTITIONS, Target};
 
 /// The unusual part of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Twist {
-    /// A reader of committed records looks at the open transaction.
+enum Variation {
+    /// A `read_committed` consumer tries to read the open transaction.
     IsRead,
-    /// The producer stands still until its transaction has timed out, and goes on.
+    /// The producer pauses until its transaction has timed out, and then continues.
     Oversleeps,
-    /// Another producer takes the id and begins a transaction; the first one goes on.
+    /// Another producer takes over the id and begins a transaction, while the first one continues.
     IsReplaced,
     /// Another producer takes the id after the transaction; the first one aborts, which would give it a new epoch.
     AbortsReplaced,
     /// A record arrives after the abort.
     LateRecord,
-    /// The answer to EndTxn is lost, and the request is sent again.
+    /// The response to `EndTxn` is lost, and the request is sent again.
     EndsTwice,
-    /// A copy of EndTxn arrives during the next transaction.
+    /// A duplicate of `EndTxn` arrives during the next transaction.
     LateEnd,
-    /// A copy of a marker arrives during the next transaction.
+    /// A duplicate of a marker arrives during the next transaction.
     LateMarker,
 }
 
-/// The frequent ones. A time-out holds up all readers for seconds.
-const TWISTS: [Twist; 7] = [
-    Twist::AbortsReplaced,
-    Twist::IsRead,
-    Twist::IsReplaced,
-    Twist::LateRecord,
-    Twist::EndsTwice,
-    Twist::LateEnd,
-    Twist::LateMarker,
+/// The frequent variations. `Oversleeps` is rare, because a timeout blocks all readers for seconds.
+const VARIATIONS: [Variation; 7] = [
+    Variation::AbortsReplaced,
+    Variation::IsRead,
+    Variation::IsReplaced,
+    Variation::LateRecord,
+    Variation::EndsTwice,
+    Variation::LateEnd,
+    Variation::LateMarker,
 ];
 
 /// A request that arrives during the next transaction.
@@ -93,11 +95,11 @@ struct Zombie<E: Env> {
     late: Option<Late>,
     remembers_producers: bool,
     id_expiry: Duration,
-    /// It also renews its epoch, and asks for that after it was replaced.
+    /// The writer also bumps its epoch with `InitProducerId`, and tries that again after it was replaced.
     renews: bool,
 }
 
-/// Writes one transaction after the other until it is told to stop.
+/// Writes one transaction after another until `stop` is set.
 pub(crate) async fn write<E: Env>(
     env: E,
     to: Target,
@@ -131,9 +133,9 @@ pub(crate) async fn write<E: Env>(
         }
         // In version 1 only a new epoch keeps an unanswered request out of the next transaction.
         known = next.filter(|_| version == Version::Two || !zombie.wire.has_unanswered);
-        // Some transactions begin while the markers of the last one are on their way.
-        if known.is_none() || zombie.draw(3) != 0 {
-            env.sleep(Duration::from_millis(zombie.draw(800))).await;
+        // Some transactions begin while the markers of the previous one are still in flight.
+        if known.is_none() || zombie.random_below(3) != 0 {
+            env.sleep(Duration::from_millis(zombie.random_below(800))).await;
         }
     }
 }
@@ -141,12 +143,12 @@ pub(crate) async fn write<E: Env>(
 impl<E: Env> Zombie<E> {
     /// Writes a transaction. Returns the producer of the next one; `None` if that needs a new epoch.
     async fn write_one(&mut self, producer: Identity) -> Result<Option<Identity>, ClientError> {
-        let twist = match self.draw(32) as usize {
-            0 => Twist::Oversleeps,
-            drawn => TWISTS[drawn % TWISTS.len()],
+        let variation = match self.random_below(32) as usize {
+            0 => Variation::Oversleeps,
+            drawn => VARIATIONS[drawn % VARIATIONS.len()],
         };
         let number = begin(&self.transactions);
-        self.wire.client.env().trace(format_args!("transaction {number}: {twist:?}, {producer:?}"));
+        self.wire.client.env().trace(format_args!("transaction {number}: {variation:?}, {producer:?}"));
         self.note(number, |written| written.is_committed = Some(false));
         self.remark(format_args!("begins {}", self.name(number)));
         let first = self.record(producer, number);
@@ -154,33 +156,34 @@ impl<E: Env> Zombie<E> {
         self.deliver_late(number).await;
         let second = self.record(producer, number);
 
-        match twist {
-            Twist::IsRead => self.read(&first, offset, number).await?,
-            Twist::Oversleeps => {
+        match variation {
+            Variation::IsRead => self.read(&first, offset, number).await?,
+            Variation::Oversleeps => {
                 self.wire.client.env().sleep(2 * TIMEOUT).await;
                 self.disturb(number, "its producer went on after the time-out");
             }
-            Twist::IsReplaced => {
+            Variation::IsReplaced => {
                 self.late = Some(Late::Replaced { record: second, number });
                 return Ok(None);
             }
-            Twist::LateRecord => return self.abort_before(&second, number).await.map(|()| None),
-            Twist::AbortsReplaced | Twist::EndsTwice | Twist::LateEnd | Twist::LateMarker => {}
+            Variation::LateRecord => return self.abort_before(&second, number).await.map(|()| None),
+            Variation::AbortsReplaced | Variation::EndsTwice | Variation::LateEnd | Variation::LateMarker => {
+            }
         }
         self.send(&second).await?;
-        let commits = self.draw(3) != 0;
+        let commits = self.random_below(3) != 0;
         let coordinator_epoch =
-            if twist == Twist::LateMarker { self.wire.coordinator_epoch().await? } else { 0 };
+            if variation == Variation::LateMarker { self.wire.coordinator_epoch().await? } else { 0 };
         let mut next = self.end(producer, commits, number).await?;
         let marker = |coordinator_epoch| Late::Marker {
             producer: next,
             partition: first.partition,
             marker: Marker { is_committed: commits, coordinator_epoch },
         };
-        match (twist, self.wire.version) {
-            (Twist::AbortsReplaced, _) => {
+        match (variation, self.wire.version) {
+            (Variation::AbortsReplaced, _) => {
                 let mut replaced = vec![next];
-                if self.renews && self.draw(4) != 0 {
+                if self.renews && self.random_below(4) != 0 {
                     replaced.push(self.wire.renew(next).await?);
                 }
                 let replaced_at = self.wire.client.env().now();
@@ -202,14 +205,14 @@ impl<E: Env> Zombie<E> {
                     }
                 }
             }
-            (Twist::EndsTwice, _) => {
+            (Variation::EndsTwice, _) => {
                 self.disturb(number, "its EndTxn was sent twice");
                 next = self.end(producer, commits, number).await?;
             }
-            (Twist::LateEnd, Version::Two) => self.late = Some(Late::End { producer, commits }),
-            (Twist::LateMarker, Version::Two) => self.late = Some(marker(coordinator_epoch)),
+            (Variation::LateEnd, Version::Two) => self.late = Some(Late::End { producer, commits }),
+            (Variation::LateMarker, Version::Two) => self.late = Some(marker(coordinator_epoch)),
             // Version 1 fences only the markers of an earlier coordinator, and only until the producer's state expires.
-            (Twist::LateMarker, Version::One) if 0 < coordinator_epoch && self.remembers_producers => {
+            (Variation::LateMarker, Version::One) if 0 < coordinator_epoch && self.remembers_producers => {
                 self.late = Some(marker(coordinator_epoch - 1))
             }
             _ => {}
@@ -228,7 +231,7 @@ impl<E: Env> Zombie<E> {
 
     /// Makes the next record of a transaction.
     fn record(&mut self, producer: Identity, number: usize) -> Record {
-        let partition = self.draw(PARTITIONS as u64) as i32;
+        let partition = self.random_below(PARTITIONS as u64) as i32;
         let sequence = self.sequences[partition as usize];
         self.sequences[partition as usize] += 1;
         let value = self.note(number, |written| {
@@ -244,7 +247,7 @@ impl<E: Env> Zombie<E> {
         self.wire.produce(record).await
     }
 
-    /// Ends a transaction, and notes what the answer says of its outcome.
+    /// Ends a transaction, and records what the response says about its outcome.
     async fn end(
         &mut self,
         producer: Identity,
@@ -253,7 +256,7 @@ impl<E: Env> Zombie<E> {
     ) -> Result<Identity, ClientError> {
         self.note(number, |written| written.is_committed = (!commits).then_some(false));
         let ended = self.wire.end(producer, commits).await;
-        tell_end(self.wire.client.env(), &self.name(number), commits, &ended);
+        trace_end(self.wire.client.env(), &self.name(number), commits, &ended);
         match ended {
             Ok(_) => self.note(number, |written| written.is_committed = Some(commits)),
             Err(ClientError::Broker(ErrorCode::InvalidTxnState, _)) => {
@@ -264,17 +267,18 @@ impl<E: Env> Zombie<E> {
         ended
     }
 
-    /// Aborts a transaction, and then writes its record: before the marker, or behind it.
+    /// Aborts a transaction, and then sends its record, which may arrive before or after the marker.
     async fn abort_before(&mut self, record: &Record, number: usize) -> Result<(), ClientError> {
         self.wire.add(record).await?;
         self.end(record.producer, false, number).await?;
-        self.wire.client.env().sleep(Duration::from_millis(self.draw(30))).await;
+        self.wire.client.env().sleep(Duration::from_millis(self.random_below(30))).await;
         self.wire.produce(record).await?;
         self.disturb(number, "one more record was accepted after the abort");
         Ok(())
     }
 
-    /// Lets the request of an earlier transaction arrive. The judge sees in the end whether it has harmed the open one.
+    /// Sends the delayed request of an earlier transaction. The final check shows whether it has harmed the
+    /// open one.
     async fn deliver_late(&mut self, open: usize) {
         if let Some(late) = &self.late {
             self.disturb(open, late.words());
@@ -296,7 +300,7 @@ impl<E: Env> Zombie<E> {
         }
     }
 
-    /// Reads committed records from a record of the open transaction on.
+    /// Tries to read a record of the open transaction with `read_committed`, and records it if that succeeds.
     async fn read(&self, record: &Record, offset: i64, number: usize) -> Result<(), ClientError> {
         let config = ConsumerConfig { max_wait: Duration::from_millis(20), ..ConsumerConfig::default() };
         let mut consumer = Consumer::new(self.wire.client.clone(), config);
@@ -332,7 +336,7 @@ impl<E: Env> Zombie<E> {
         change(&mut self.transactions.lock()[number])
     }
 
-    fn draw(&self, below: u64) -> u64 {
+    fn random_below(&self, below: u64) -> u64 {
         self.wire.client.env().random_u64() % below
     }
 }
