@@ -10,7 +10,7 @@ use crate::workload::MemberPlan;
 
 /// An action of a member, or a response that it received.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Told {
+pub enum MemberEvent {
     /// The member owns these partitions in a generation.
     Owns(i32, Partitions),
     /// The member no longer owns these partitions.
@@ -44,7 +44,7 @@ pub struct Seen {
 
 /// The group's final state, as its coordinator has stored it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Kept {
+pub struct StoredGroup {
     /// The committed offsets.
     pub committed: Offsets,
     /// The group's generations, or epochs, also those that compaction has removed since.
@@ -81,8 +81,8 @@ pub struct Losses {
 /// # Errors
 /// Returns the first violation. Its message begins with its id.
 pub fn check(
-    history: &[(usize, Told)],
-    kept: &Kept,
+    history: &[(usize, MemberEvent)],
+    kept: &StoredGroup,
     members: &[MemberPlan],
     losses: Losses,
 ) -> Result<Seen, Violation> {
@@ -107,7 +107,9 @@ pub fn check(
     let acknowledged = check_commits(history, &kept.committed, fence, losses.records || losses.commits)?;
     let generations: BTreeSet<i32> = history
         .iter()
-        .filter_map(|(_, event)| if let Told::Owns(generation, _) = event { Some(*generation) } else { None })
+        .filter_map(
+            |(_, event)| if let MemberEvent::Owns(generation, _) = event { Some(*generation) } else { None },
+        )
         .collect_tree();
     Ok(Seen { generations: generations.len() as u64, commits: acknowledged })
 }
@@ -124,10 +126,10 @@ fn reused(generations: &[i32]) -> BTreeSet<i32> {
 
 /// Checks that a partition has at most one owner in each generation or member epoch. A static member that has
 /// restarted counts as the same member.
-fn check_single_owner(history: &[(usize, Told)], reused: &BTreeSet<i32>) -> Result<(), Violation> {
+fn check_single_owner(history: &[(usize, MemberEvent)], reused: &BTreeSet<i32>) -> Result<(), Violation> {
     let mut owners: BTreeMap<(i32, String, i32), usize> = BTreeMap::new();
     for (member, event) in history {
-        let Told::Owns(generation, partitions) = event else { continue };
+        let MemberEvent::Owns(generation, partitions) = event else { continue };
         if reused.contains(generation) {
             continue;
         }
@@ -146,11 +148,11 @@ fn check_single_owner(history: &[(usize, Told)], reused: &BTreeSet<i32>) -> Resu
 }
 
 /// Checks that members skip no record, and commit no offset beyond the records that were read.
-fn check_nothing_skipped(history: &[(usize, Told)]) -> Result<(), Violation> {
+fn check_nothing_skipped(history: &[(usize, MemberEvent)]) -> Result<(), Violation> {
     let mut read: BTreeMap<(String, i32), i64> = BTreeMap::new();
     for (member, event) in history {
         match event {
-            Told::Read(partition, offset) => {
+            MemberEvent::Read(partition, offset) => {
                 let next = read.entry(partition.clone()).or_default();
                 // Records arrive in order, and a new owner starts at or before the position that earlier
                 // owners reached.
@@ -162,7 +164,7 @@ fn check_nothing_skipped(history: &[(usize, Told)]) -> Result<(), Violation> {
                 }
                 *next = (*next).max(offset + 1);
             }
-            Told::Commits(_, _, offsets) => {
+            MemberEvent::Commits(_, _, offsets) => {
                 for (partition, offset) in offsets {
                     let next = read.get(partition).copied().unwrap_or(0);
                     if next < *offset {
@@ -199,7 +201,7 @@ struct CommitRequest {
 /// generation. Such a request can arrive late on an abandoned connection. As in Kafka, the coordinator cannot
 /// detect that later commits have overtaken it.
 fn check_commits(
-    history: &[(usize, Told)],
+    history: &[(usize, MemberEvent)],
     committed: &Offsets,
     fence: Fence,
     may_fall: bool,
@@ -216,7 +218,7 @@ fn check_commits(
     for (member, event) in history {
         let incarnation = incarnations.entry(*member).or_default();
         match event {
-            Told::Owns(generation, partitions) => {
+            MemberEvent::Owns(generation, partitions) => {
                 for (topic, indexes) in partitions {
                     for index in indexes {
                         let partition = (topic.clone(), *index);
@@ -230,7 +232,7 @@ fn check_commits(
                     }
                 }
             }
-            Told::Read(partition, offset) => {
+            MemberEvent::Read(partition, offset) => {
                 let floor = floors.remove(&(*member, partition.clone())).unwrap_or(0);
                 if *offset < floor && !may_fall && !may_arrive_late(&requests, &newest_of, partition, *offset)
                 {
@@ -240,7 +242,7 @@ fn check_commits(
                     )));
                 }
             }
-            Told::Commits(number, generation, offsets) => {
+            MemberEvent::Commits(number, generation, offsets) => {
                 if *number == 1 {
                     *incarnation += 1;
                 }
@@ -249,7 +251,7 @@ fn check_commits(
                 let commit = CommitRequest { generation, offsets, newest, newest_of, is_acknowledged: false };
                 requests.insert((*member, (*incarnation << 32) + number), commit);
             }
-            Told::Committed(number) => {
+            MemberEvent::Committed(number) => {
                 let Some(commit) = requests.get_mut(&(*member, (*incarnation << 32) + number)) else {
                     continue;
                 };
@@ -319,24 +321,24 @@ fn may_arrive_late(
 }
 
 /// Whether the running members, `up`, own every partition exactly once in one generation.
-pub fn is_stable(history: &[(usize, Told)], up: &[usize], topic: &str, partitions: i32) -> bool {
+pub fn is_stable(history: &[(usize, MemberEvent)], up: &[usize], topic: &str, partitions: i32) -> bool {
     let mut owned: BTreeMap<usize, Option<(i32, Partitions)>> = BTreeMap::new();
     for (member, event) in history {
         match event {
-            Told::Owns(generation, partitions) => {
+            MemberEvent::Owns(generation, partitions) => {
                 owned.insert(*member, Some((*generation, partitions.clone())));
             }
-            Told::GaveUp(gone) => {
+            MemberEvent::GaveUp(gone) => {
                 if let Some(Some((_, partitions))) = owned.get_mut(member) {
                     for (topic, indexes) in gone {
                         partitions.entry(topic.clone()).or_default().retain(|index| !indexes.contains(index));
                     }
                 }
             }
-            Told::Lost => {
+            MemberEvent::Lost => {
                 owned.insert(*member, None);
             }
-            Told::Read(..) | Told::Commits(..) | Told::Committed(_) => {}
+            MemberEvent::Read(..) | MemberEvent::Commits(..) | MemberEvent::Committed(_) => {}
         }
     }
     // Members without partitions do not count: their last generation may belong to a group that has since
@@ -359,8 +361,8 @@ mod tests {
 
     const T: &str = "t";
 
-    fn owns(generation: i32, indexes: &[i32]) -> Told {
-        Told::Owns(generation, Partitions::from([(T.to_owned(), indexes.to_vec())]))
+    fn owns(generation: i32, indexes: &[i32]) -> MemberEvent {
+        MemberEvent::Owns(generation, Partitions::from([(T.to_owned(), indexes.to_vec())]))
     }
 
     fn member(protocol: Protocol) -> MemberPlan {
@@ -376,34 +378,34 @@ mod tests {
         }
     }
 
-    fn gave_up(indexes: &[i32]) -> Told {
-        Told::GaveUp(Partitions::from([(T.to_owned(), indexes.to_vec())]))
+    fn gave_up(indexes: &[i32]) -> MemberEvent {
+        MemberEvent::GaveUp(Partitions::from([(T.to_owned(), indexes.to_vec())]))
     }
 
-    fn read(index: i32, offset: i64) -> Told {
-        Told::Read((T.to_owned(), index), offset)
+    fn read(index: i32, offset: i64) -> MemberEvent {
+        MemberEvent::Read((T.to_owned(), index), offset)
     }
 
-    fn commits(number: usize, generation: i32, offset: i64) -> Told {
-        Told::Commits(number, generation, Offsets::from([((T.to_owned(), 0), offset)]))
+    fn commits(number: usize, generation: i32, offset: i64) -> MemberEvent {
+        MemberEvent::Commits(number, generation, Offsets::from([((T.to_owned(), 0), offset)]))
     }
 
     fn written(generations: &[i32]) -> Generations {
         (0..).zip(generations.iter().copied()).collect()
     }
 
-    fn verdict(history: &[(usize, Told)], committed: i64) -> String {
+    fn verdict(history: &[(usize, MemberEvent)], committed: i64) -> String {
         verdict_of(history, committed, &[Protocol::Classic], &[1, 2])
     }
 
     fn verdict_of(
-        history: &[(usize, Told)],
+        history: &[(usize, MemberEvent)],
         committed: i64,
         protocols: &[Protocol],
         generations: &[i32],
     ) -> String {
         let offsets = Offsets::from([((T.to_owned(), 0), committed)]);
-        let kept = Kept { committed: offsets, generations: written(generations) };
+        let kept = StoredGroup { committed: offsets, generations: written(generations) };
         let members: Vec<MemberPlan> = protocols.iter().map(|protocol| member(*protocol)).collect();
         let result = check(history, &kept, &members, Losses::default());
         result.map_or_else(|e| e.split(':').next().unwrap_or_default().to_owned(), |_| "holds".into())
@@ -415,12 +417,12 @@ mod tests {
             (0, owns(1, &[0, 1])),
             (0, read(0, 0)),
             (0, commits(1, 1, 1)),
-            (0, Told::Committed(1)),
+            (0, MemberEvent::Committed(1)),
             (0, gave_up(&[0, 1])),
             (1, owns(2, &[0])),
             (1, read(0, 1)),
             (1, commits(1, 2, 2)),
-            (1, Told::Committed(1)),
+            (1, MemberEvent::Committed(1)),
         ];
         assert_eq!(verdict(&moved, 2), "holds");
         assert_eq!(verdict(&moved, 1), "COMMIT LOST");
@@ -435,10 +437,10 @@ mod tests {
                 (0, read(0, 1)),
                 (0, commits(1, 1, 1)),
                 (0, commits(2, generation, 2)),
-                (0, Told::Committed(2)),
+                (0, MemberEvent::Committed(2)),
             ]
         };
-        let read_first = |history: &[(usize, Told)]| [&[(0, read(0, 0))], history].concat();
+        let read_first = |history: &[(usize, MemberEvent)]| [&[(0, read(0, 0))], history].concat();
         assert_eq!(verdict(&read_first(&late(1)), 1), "holds");
         assert_eq!(verdict(&read_first(&late(2)), 1), "COMMIT LOST");
         let mut back = moved.to_vec();
@@ -446,22 +448,22 @@ mod tests {
         assert_eq!(verdict(&back, 2), "COMMIT LOST");
         // Member 3 got the partition in an earlier generation, and learns of that only after later commits.
         let mut replaced = moved.to_vec();
-        replaced.extend([(2, owns(1, &[2])), (2, Told::Read((T.to_owned(), 2), 0))]);
-        replaced.splice(..0, [(3, Told::Read((T.to_owned(), 0), 0))]);
+        replaced.extend([(2, owns(1, &[2])), (2, MemberEvent::Read((T.to_owned(), 2), 0))]);
+        replaced.splice(..0, [(3, MemberEvent::Read((T.to_owned(), 0), 0))]);
         replaced.extend([(3, owns(0, &[0])), (3, read(0, 0))]);
         assert_eq!(verdict(&replaced, 2), "holds");
         let mut late = moved.to_vec();
-        late.extend([(0, commits(2, 1, 2)), (0, Told::Committed(2))]);
+        late.extend([(0, commits(2, 1, 2)), (0, MemberEvent::Committed(2))]);
         assert_eq!(verdict(&late, 2), "TWO OWNERS");
         assert_eq!(verdict_of(&late, 2, &[Protocol::Consumer], &[1, 2]), "TWO OWNERS");
         // A member that has not learned its next epoch yet may still commit for the partitions that it
         // retains.
-        let of_another = Told::Commits(2, 1, Offsets::from([((T.to_owned(), 1), 0)]));
+        let of_another = MemberEvent::Commits(2, 1, Offsets::from([((T.to_owned(), 1), 0)]));
         let mut beside = moved.to_vec();
-        beside.extend([(0, of_another), (0, Told::Committed(2))]);
+        beside.extend([(0, of_another), (0, MemberEvent::Committed(2))]);
         assert_eq!(verdict(&beside, 2), "TWO OWNERS");
         let both = Offsets::from([((T.to_owned(), 0), 2), ((T.to_owned(), 1), 0)]);
-        let kept = Kept { committed: both, generations: written(&[1, 2]) };
+        let kept = StoredGroup { committed: both, generations: written(&[1, 2]) };
         assert!(check(&beside, &kept, &[member(Protocol::Consumer)], Losses::default()).is_ok());
     }
 
@@ -474,7 +476,7 @@ mod tests {
         assert_eq!(verdict_of(&restarted, 1, &both[..1], &[1, 2, 3, 1, 2]), "GENERATION FELL");
         assert_eq!(verdict_of(&restarted, 1, &both[1..], &[1, 2, 3, 1, 2]), "GENERATION FELL");
         let mut lost = restarted.to_vec();
-        lost.push((1, Told::Committed(1)));
+        lost.push((1, MemberEvent::Committed(1)));
         assert_eq!(verdict_of(&lost, 0, &both, &[1, 2, 3, 1, 2]), "COMMIT LOST");
     }
 
@@ -482,7 +484,8 @@ mod tests {
     fn a_removal_excuses_only_the_restart_and_the_generations_that_it_repeats() {
         let two_owners = |generation| [(0, owns(generation, &[0])), (1, owns(generation, &[0]))];
         for protocol in [Protocol::Classic, Protocol::Consumer] {
-            let verdict = |history: &[(usize, Told)], written| verdict_of(history, 0, &[protocol], written);
+            let verdict =
+                |history: &[(usize, MemberEvent)], written| verdict_of(history, 0, &[protocol], written);
             assert_eq!(verdict(&two_owners(2), &[2, 3, REMOVED, 2, 3, 4]), "holds");
             assert_eq!(verdict(&two_owners(4), &[2, 3, REMOVED, 2, 3, 4]), "TWO OWNERS");
             assert_eq!(verdict(&two_owners(3), &[2, 3, REMOVED, 2]), "TWO OWNERS");
@@ -503,8 +506,8 @@ mod stability_tests {
 
     #[test]
     fn a_group_is_stable_when_its_members_share_everything() {
-        let owns = |generation: i32, indexes: &[i32]| Told::Owns(generation, assignment(indexes));
-        let gave_up = |indexes: &[i32]| Told::GaveUp(assignment(indexes));
+        let owns = |generation: i32, indexes: &[i32]| MemberEvent::Owns(generation, assignment(indexes));
+        let gave_up = |indexes: &[i32]| MemberEvent::GaveUp(assignment(indexes));
         let history = [(0, owns(1, &[0, 1])), (0, gave_up(&[0, 1])), (0, owns(2, &[0])), (1, owns(2, &[1]))];
         assert!(is_stable(&history, &[0, 1], T, 2));
         assert!(!is_stable(&history, &[0], T, 2));

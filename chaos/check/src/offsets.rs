@@ -20,7 +20,7 @@ impl Register {
     }
 
     /// Records a commit whose outcome is unknown. It may take effect at any later time.
-    pub fn doubt(&mut self, value: i64) {
+    pub fn note_unknown(&mut self, value: i64) {
         self.uncertain.insert(value);
     }
 
@@ -61,7 +61,7 @@ mod tests {
     #[test]
     fn only_the_latest_commit_or_an_uncertain_one_is_stable() {
         let mut register = Register::default();
-        register.doubt(1);
+        register.note_unknown(1);
         // The transaction that sent 3 commits after the plain commit of 4. The one that sent 5 aborts.
         [2, 4, 3].into_iter().for_each(|value| register.apply(value));
         let allowed = |is_stable| {

@@ -8,7 +8,7 @@ use crate::{Violation, history::TOPIC};
 
 /// An observation of a reader.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Saw {
+pub enum Observation {
     /// A record: partition, offset and value.
     Record(i32, i64, Vec<u8>),
     /// A partition and its high watermark, as reported to the reader.
@@ -27,7 +27,7 @@ pub struct Allowed {
 
 /// Checks the readers' observations against each other and against the final `contents`. Returns the first
 /// violation of each kind for each reader.
-pub fn check(readings: &[Vec<Saw>], contents: &Contents, allowed: Allowed) -> Vec<Violation> {
+pub fn check(readings: &[Vec<Observation>], contents: &Contents, allowed: Allowed) -> Vec<Violation> {
     let mut found = Vec::new();
     let mut values: BTreeMap<(i32, i64), (usize, &[u8])> = BTreeMap::new();
     for (reader, saw) in readings.iter().enumerate() {
@@ -37,8 +37,8 @@ pub fn check(readings: &[Vec<Saw>], contents: &Contents, allowed: Allowed) -> Ve
         }
         found.extend(check_high_watermarks(reader, saw));
         let records = saw.iter().filter_map(|saw| match saw {
-            Saw::Record(partition, offset, value) => Some(((*partition, *offset), &value[..])),
-            Saw::End(..) => None,
+            Observation::Record(partition, offset, value) => Some(((*partition, *offset), &value[..])),
+            Observation::End(..) => None,
         });
         let differs = records.clone().find_map(|(position, value)| {
             let (other, first) = *values.entry(position).or_insert((reader, value));
@@ -91,10 +91,10 @@ fn check_still_stored(
 }
 
 /// Checks that a reader's offsets are consecutive, so that it neither repeats nor skips a record.
-fn check_consecutive(reader: usize, saw: &[Saw], allowed: Allowed) -> Option<Violation> {
+fn check_consecutive(reader: usize, saw: &[Observation], allowed: Allowed) -> Option<Violation> {
     let mut last: BTreeMap<i32, i64> = BTreeMap::new();
     saw.iter().find_map(|saw| {
-        let Saw::Record(partition, offset, _) = saw else { return None };
+        let Observation::Record(partition, offset, _) = saw else { return None };
         let before = last.insert(*partition, *offset)?;
         if *offset <= before && !allowed.lost {
             Some(Violation::new(format!(
@@ -112,16 +112,16 @@ fn check_consecutive(reader: usize, saw: &[Saw], allowed: Allowed) -> Option<Vio
 
 /// Checks that a reported high watermark is never below an earlier one, or below a record that was already
 /// read (KIP-207).
-fn check_high_watermarks(reader: usize, saw: &[Saw]) -> Option<Violation> {
+fn check_high_watermarks(reader: usize, saw: &[Observation]) -> Option<Violation> {
     let mut known: BTreeMap<i32, i64> = BTreeMap::new();
     saw.iter().find_map(|saw| {
         let (partition, end) = match saw {
-            Saw::Record(partition, offset, _) => (*partition, offset + 1),
-            Saw::End(partition, end) => (*partition, *end),
+            Observation::Record(partition, offset, _) => (*partition, offset + 1),
+            Observation::End(partition, end) => (*partition, *end),
         };
         let before = known.get(&partition).copied().unwrap_or(0);
         known.insert(partition, end.max(before));
-        let falls = matches!(saw, Saw::End(..)) && end < before;
+        let falls = matches!(saw, Observation::End(..)) && end < before;
         falls.then(|| {
             Violation::new(format!("END FELL: reader {reader} saw partition {partition} end at {end}, after it had seen the end at {before}")).partition_of(TOPIC, partition).offset(end)
         })
@@ -134,11 +134,11 @@ mod tests {
 
     const PROMISED: Allowed = Allowed { removed: false, lost: false };
 
-    fn record(offset: i64, value: &str) -> Saw {
-        Saw::Record(0, offset, value.as_bytes().to_vec())
+    fn record(offset: i64, value: &str) -> Observation {
+        Observation::Record(0, offset, value.as_bytes().to_vec())
     }
 
-    fn names(readings: &[Vec<Saw>], stored: &[&str], allowed: Allowed) -> String {
+    fn names(readings: &[Vec<Observation>], stored: &[&str], allowed: Allowed) -> String {
         let stored =
             stored.iter().enumerate().map(|(at, v)| (at as i64 + 3, v.as_bytes().to_vec())).collect();
         let found = check(readings, &Contents::from([(0, stored)]), allowed);
@@ -147,7 +147,7 @@ mod tests {
 
     #[test]
     fn good_readings_pass_and_each_bad_one_is_named() {
-        let good = vec![record(2, "removed since"), record(3, "a"), Saw::End(0, 5), record(4, "b")];
+        let good = vec![record(2, "removed since"), record(3, "a"), Observation::End(0, 5), record(4, "b")];
         assert_eq!(names(&[good.clone(), vec![record(4, "b")]], &["a", "b"], PROMISED), "");
         assert_eq!(names(std::slice::from_ref(&good), &["a"], PROMISED), "READ AND LOST");
         assert_eq!(names(std::slice::from_ref(&good), &[], PROMISED), "READ AND LOST");
@@ -157,9 +157,12 @@ mod tests {
         let skips = [vec![record(3, "a"), record(5, "c")]];
         assert_eq!(names(&skips, &["a", "b", "c"], PROMISED), "MISSED");
         assert_eq!(names(&skips, &["a", "b", "c"], Allowed { removed: true, ..PROMISED }), "");
-        assert_eq!(names(&[vec![Saw::End(0, 4), Saw::End(0, 3)]], &["a"], PROMISED), "END FELL");
-        assert_eq!(names(&[vec![record(3, "a"), Saw::End(0, 3)]], &["a"], PROMISED), "END FELL");
-        let falls = [vec![record(3, "a"), record(4, "b"), Saw::End(0, 4), record(3, "x")]];
+        assert_eq!(
+            names(&[vec![Observation::End(0, 4), Observation::End(0, 3)]], &["a"], PROMISED),
+            "END FELL"
+        );
+        assert_eq!(names(&[vec![record(3, "a"), Observation::End(0, 3)]], &["a"], PROMISED), "END FELL");
+        let falls = [vec![record(3, "a"), record(4, "b"), Observation::End(0, 4), record(3, "x")]];
         assert_eq!(names(&falls, &["x"], Allowed { lost: true, ..PROMISED }), "");
     }
 }

@@ -10,7 +10,7 @@ use ottla_core::{controller::PartitionImage, env::decision::Effect};
 use ottla_net::messages::{Request, Response};
 use ottla_sim::Crash;
 
-use crate::{plan::Api, workloads::group::Told};
+use crate::{plan::Api, workloads::group::MemberEvent};
 
 /// An event of a run.
 #[derive(Clone, Debug)]
@@ -92,7 +92,7 @@ pub enum Fact {
     /// A scenario's checker knows the cause of a violation. Each step has a time, a host and a description.
     Explained { violation: String, finding: String, steps: Vec<(Duration, String, String)> },
     /// A member of the group did or learned something.
-    Member(Told),
+    Member(MemberEvent),
     /// A client has learned the outcome of a transaction; `None` if it is unknown.
     Outcome { transaction: String, is_committed: Option<bool> },
 }

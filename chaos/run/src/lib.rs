@@ -26,7 +26,7 @@ pub use ottla_chaos_check::{
     Location, Subject, Violation, history, history::name as record_name, records as check,
 };
 use ottla_chaos_plan as plan;
-pub use run::{LOOK, Verdict, run, verdict::is_invariant};
+pub use run::{CHECK_INTERVAL, Verdict, run, verdict::is_invariant};
 pub use serve::{restore_directory, restore_from_bucket};
 pub use serve::{serve, start_broker, stop_broker};
 pub use workloads::{auditor::fetched_from, group, readers, target::TOPIC, transactions};

@@ -13,7 +13,7 @@ use super::{Delivery, Kind, Place, Rules};
 
 /// A record that the group must not skip.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Owed {
+pub struct RequiredRecord {
     /// The record's partition and offset.
     pub place: Place,
     /// The record's [`digest`](crate::log::digest).
@@ -28,14 +28,14 @@ pub struct Evidence {
     /// The highest delivery count that was written for each record, or that a worker's client has confirmed.
     pub counts: BTreeMap<Place, i16>,
     /// The records that were written as finished while the log had to retain them.
-    pub finished: BTreeSet<Owed>,
+    pub finished: BTreeSet<RequiredRecord>,
     /// The records that the start offset passed once retention or an operator had removed them.
-    pub removed: BTreeSet<Owed>,
+    pub removed: BTreeSet<RequiredRecord>,
 }
 
 /// A record of the dead-letter topic.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Letter {
+pub struct DeadLetter {
     /// The partition and offset of the original record.
     pub place: Place,
     /// The digest of the key and value, if they were copied.
@@ -62,9 +62,9 @@ pub struct Ending {
     pub positions: BTreeMap<i32, Position>,
     /// The records that every replica still has, from the offset at which the group started or to which it
     /// was reset.
-    pub records: Vec<Owed>,
+    pub records: Vec<RequiredRecord>,
     /// The dead letters.
-    pub letters: Vec<Letter>,
+    pub letters: Vec<DeadLetter>,
     /// Whether the group's offsets were reset.
     pub was_reset: bool,
     /// The digests of the records whose due time is unreadable, each with that of its key and value.
@@ -112,7 +112,7 @@ impl Checker<'_> {
 
     /// Returns the reason why a record must not be finished, if there is one. With `is_after_reset`,
     /// deliveries before the reset do not count.
-    fn why_unfinished(&self, owed: &Owed, is_after_reset: bool) -> Option<&'static str> {
+    fn why_unfinished(&self, owed: &RequiredRecord, is_after_reset: bool) -> Option<&'static str> {
         let counts = |d: &&Delivery| d.digest == owed.digest && (d.is_after_reset || !is_after_reset);
         let may_have = |kind| self.deliveries(owed.place).filter(counts).any(|d| d.may_have(kind));
         if may_have(Kind::Accept) || self.dead_lettered.contains(&owed.place) {
@@ -154,7 +154,7 @@ impl Checker<'_> {
         })
     }
 
-    fn wrong_letter(&self, letter: &Letter) -> Option<Violation> {
+    fn wrong_letter(&self, letter: &DeadLetter) -> Option<Violation> {
         let mut deliveries = self.deliveries(letter.place);
         let is_rejected = deliveries.clone().any(|delivery| delivery.may_have(Kind::Reject));
         let mut unreadable = self.ending.unreadable_due_times.values();

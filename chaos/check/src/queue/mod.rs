@@ -9,7 +9,7 @@ mod tests;
 use crate::Violation;
 use std::{fmt, time::Duration};
 
-pub use self::completion::{Ending, Evidence, Letter, Owed, Position};
+pub use self::completion::{DeadLetter, Ending, Evidence, Position, RequiredRecord};
 
 /// The topic that the simulator's queue consumes.
 pub const TOPIC: &str = "shared";

@@ -13,7 +13,7 @@ const RULES: Rules = Rules {
     blocks_on_failure: false,
     may_compact: false,
 };
-const OWED: Owed = Owed { place: Place { partition: 0, offset: 0 }, digest: 0 };
+const OWED: RequiredRecord = RequiredRecord { place: Place { partition: 0, offset: 0 }, digest: 0 };
 
 const fn ms(count: u64) -> Duration {
     Duration::from_millis(count)
@@ -84,8 +84,8 @@ fn deliveries_are_checked_alone_and_in_pairs() {
 fn a_finished_record_needs_an_acceptance_a_letter_or_its_limit() {
     let evidence = Evidence { started: [(0, ms(0))].into(), finished: [OWED].into(), ..Evidence::default() };
     let exhausted = Evidence { counts: [(OWED.place, 3)].into(), ..evidence.clone() };
-    let letter = Letter { place: OWED.place, contents: Some(0) };
-    let check = |history: &[Delivery], evidence: &Evidence, letters: &[Letter], has_dead_letters| {
+    let letter = DeadLetter { place: OWED.place, contents: Some(0) };
+    let check = |history: &[Delivery], evidence: &Evidence, letters: &[DeadLetter], has_dead_letters| {
         let ending = Ending { letters: letters.to_vec(), ..Ending::default() };
         ids(check_completion(history, evidence, &ending, &Rules { has_dead_letters, ..RULES }))
     };
@@ -104,7 +104,10 @@ fn a_finished_record_needs_an_acceptance_a_letter_or_its_limit() {
     assert_eq!(check(&rejected, &evidence, &[], false), "");
     assert_eq!(check(&rejected, &evidence, &[], true), "UNPROCESSED");
     assert_eq!(check(&rejected, &evidence, &[letter], true), "");
-    assert_eq!(check(&rejected, &evidence, &[Letter { contents: Some(1), ..letter }], true), "WRONG LETTER");
+    assert_eq!(
+        check(&rejected, &evidence, &[DeadLetter { contents: Some(1), ..letter }], true),
+        "WRONG LETTER"
+    );
     assert_eq!(check(&accepted, &evidence, &[letter], true), "WRONG LETTER");
     assert_eq!(check(&accepted, &Evidence::default(), &[], true), "NO START");
 }
@@ -113,8 +116,9 @@ fn a_finished_record_needs_an_acceptance_a_letter_or_its_limit() {
 fn a_record_without_a_readable_due_time_needs_only_its_letter() {
     let evidence = Evidence { started: [(0, ms(0))].into(), finished: [OWED].into(), ..Evidence::default() };
     let check = |contents: Option<u64>| {
-        let letters =
-            Vec::from_iter(contents.map(|contents| Letter { place: OWED.place, contents: Some(contents) }));
+        let letters = Vec::from_iter(
+            contents.map(|contents| DeadLetter { place: OWED.place, contents: Some(contents) }),
+        );
         let ending = Ending { letters, unreadable_due_times: [(OWED.digest, 7)].into(), ..Ending::default() };
         String::from_iter(completion::check(&[], &evidence, &ending, &RULES).into_iter().map(String::from))
     };
@@ -125,7 +129,7 @@ fn a_record_without_a_readable_due_time_needs_only_its_letter() {
 
 #[test]
 fn the_final_position_is_recounted() {
-    let second = Owed { place: Place { partition: 0, offset: 1 }, digest: 0 };
+    let second = RequiredRecord { place: Place { partition: 0, offset: 1 }, digest: 0 };
     let history = [delivery(0, 1, &[(Kind::Accept, 50)])];
     let check = |start, lag, removed: Option<i64>, was_reset| {
         let gone = removed.map(|_| second);

@@ -9,10 +9,10 @@ use super::{
     probes::{Probe, Probes, Shape},
 };
 use crate::{
-    cluster::{Cluster, look::Look, recorder::Recorder},
+    cluster::{Cluster, recorder::Recorder, view::ClusterView},
     common::hosts::{member_name, name},
     journal::Fact,
-    workloads::group::Told,
+    workloads::group::MemberEvent,
 };
 
 /// The state at the last periodic check, so that the next one records only changes.
@@ -25,7 +25,13 @@ pub(crate) struct Changes {
 
 impl Changes {
     /// Notes the replicas, the leaders of the quorum and the partitions that have changed.
-    pub(crate) fn note(&mut self, at: Duration, look: &Look<'_>, recorder: &Recorder, probes: &mut Probes) {
+    pub(crate) fn note(
+        &mut self,
+        at: Duration,
+        look: &ClusterView<'_>,
+        recorder: &Recorder,
+        probes: &mut Probes,
+    ) {
         let views = look.up.iter().map(|(node, ..)| *node).zip(&look.views);
         let newest = views.max_by_key(|(_, view)| (view.replayed, view.controls));
         if let Some((node, view)) = newest.filter(|(_, view)| self.metadata.0 < view.replayed) {
@@ -67,7 +73,7 @@ impl Checker<'_> {
         }
         let (group, transactions) = (self.clients.group.lock(), self.clients.transactions.lock());
         for (member, event) in
-            group[self.changes.members..].iter().filter(|(_, event)| !matches!(event, Told::Read(..)))
+            group[self.changes.members..].iter().filter(|(_, event)| !matches!(event, MemberEvent::Read(..)))
         {
             cluster.record(&member_name(*member), Fact::Member(event.clone()));
         }

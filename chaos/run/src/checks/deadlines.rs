@@ -108,7 +108,7 @@ impl Checker<'_> {
             let has_ended =
                 cluster.nodes[*node].served.lock().as_ref().is_none_or(Running::has_lost_metadata);
             if cluster.outages.held.contains(node)
-                || cluster.outages.hindered.contains(&name(*node))
+                || cluster.outages.disrupted.contains(&name(*node))
                 || watch.excuses.disks.may_block(*node)
                 || has_ended
             {

@@ -4,8 +4,8 @@ use ottla_chaos_check::group::Losses;
 
 use super::{
     Checker,
+    comparison::{ClientHistories, Comparison, Leaderships, compare},
     invariants::Invariants,
-    judge::{Judgement, Leaderships, Told, judge},
     watch::Watch,
 };
 use crate::workloads::{clients::Clients, read_back::ReadBack, target::TOPIC};
@@ -54,21 +54,22 @@ impl Leaderships for ObservedLeaders<'_> {
 
 impl Checker<'_> {
     /// Compares the histories of producers, readers and members with what was read back.
-    pub(crate) fn compare_histories(&self, read: &ReadBack) -> Judgement {
+    pub(crate) fn compare_histories(&self, read: &ReadBack) -> Comparison {
         let Clients { histories, group, readings, trimmed, .. } = &self.clients;
-        let told = Told { histories, group, readings, trimmed: trimmed.of(TOPIC), young: self.young() };
+        let observed =
+            ClientHistories { histories, group, readings, trimmed: trimmed.of(TOPIC), young: self.young() };
         let has_gap =
             |partition: &i32| self.tiering.as_ref().is_some_and(|run| run.has_gap(&name_of(*partition)));
         let gaps: Vec<_> = (0..self.plan.partitions).filter(has_gap).collect();
         let mut watch = self.watch.lock();
         let leaders = ObservedLeaders { watch: &watch, invariants: &self.invariants, read, gaps: &gaps };
-        let mut judgement = judge(self.plan, &told, read, &leaders);
+        let mut comparison = compare(self.plan, &observed, read, &leaders);
         for partition in gaps {
-            judgement
+            comparison
                 .violations
                 .retain(|violation| !violation.starts_with(&format!("GAP: partition {partition} ")));
         }
-        judgement.relaxed.iter().for_each(|relaxed| watch.excuses.note(*relaxed));
-        judgement
+        comparison.relaxed.iter().for_each(|relaxed| watch.excuses.note(*relaxed));
+        comparison
     }
 }

@@ -21,7 +21,7 @@ use ottla_core::{
 };
 use ottla_sim::World;
 
-use crate::{cluster::look::Look, common::hosts::name, plan::Topic};
+use crate::{cluster::view::ClusterView, common::hosts::name, plan::Topic};
 
 /// The ways in which partitions are less redundant than their settings promise, each with the time when it
 /// began.
@@ -30,7 +30,7 @@ pub(crate) struct Exposures(BTreeMap<String, Duration>);
 
 impl Exposures {
     /// Updates the exposures from the current state of the replicas.
-    pub(crate) fn observe(&mut self, world: &World, look: &Look<'_>) {
+    pub(crate) fn observe(&mut self, world: &World, look: &ClusterView<'_>) {
         let now = world.elapsed();
         let since = |exposure: String| {
             let since = self.0.get(&exposure).copied().unwrap_or(now);
@@ -107,7 +107,7 @@ impl<'a> Promise<'a> {
 }
 
 /// Describes each partition that is exposed now.
-fn find(world: &World, look: &Look<'_>) -> BTreeSet<String> {
+fn find(world: &World, look: &ClusterView<'_>) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     let brokers =
         Vec::from_iter(look.views.iter().filter(|view| view.image.broker(view.replica.node).is_some()));
@@ -141,7 +141,7 @@ fn find(world: &World, look: &Look<'_>) -> BTreeSet<String> {
 /// The nodes that have synced all committed records of a partition. The `hidden` ones count if they are in sync. `None` if it
 /// has no such record, or if its leader has committed by a change that no broker's metadata has yet.
 fn holders(
-    look: &Look<'_>,
+    look: &ClusterView<'_>,
     topic: &TopicImage,
     index: PartitionIndex,
     partition: &PartitionImage,

@@ -22,7 +22,7 @@ use ottla_sim::SimEnv;
 
 use super::units::{Unit, is_compacted, units};
 use crate::{
-    cluster::look::{Look, Replica},
+    cluster::view::{ClusterView, Replica},
     excuses::Elections,
     workloads::{
         group::generations::{GroupLog, written_in_batch},
@@ -107,7 +107,7 @@ pub(crate) struct Invariants {
     /// The newest image, even if no node that has it is up.
     newest: (Offset, Arc<Image>),
     /// The replicas whose data is corrupt on disk. Their contents are not compared.
-    pub(crate) rotten: BTreeSet<(usize, String)>,
+    pub(crate) corrupt: BTreeSet<(usize, String)>,
     /// Whether the operator changes the `cleanup.policy` of the shared topic.
     changes_cleanup: bool,
     /// The number of checks so far.
@@ -139,7 +139,7 @@ impl Invariants {
             let topic = image.topic_by_id(state.topic_id)?;
             let partition = (topic.name.to_string(), state.index);
             // Recovery is right to refuse a replica whose corruption the running broker has not detected yet.
-            let is_corrupt = self.rotten.contains(&(node, format!("{}-{}", state.topic, state.index)));
+            let is_corrupt = self.corrupt.contains(&(node, format!("{}-{}", state.topic, state.index)));
             let is_same = log.read_in == (incarnation, state.cuts) && !is_corrupt;
             let seen = log.units.last().map_or(state.log_start, |unit| unit.end);
             let (end, is_compacted) = (state.kept_end.min(seen), is_compacted(topic, self.changes_cleanup));
@@ -178,7 +178,7 @@ impl Invariants {
     /// Returns the first violation. Its message begins with its id.
     pub(crate) fn check(
         &mut self,
-        Look { up, views, replicas: states }: &Look<'_>,
+        ClusterView { up, views, replicas: states }: &ClusterView<'_>,
         elections: &Elections,
     ) -> Result<(), Violation> {
         self.looks += 1;
@@ -305,8 +305,8 @@ impl Invariants {
             (log.compared, log.below_watermark, log.matched.1) = (0, 0, 0);
             log.watermark = (LeaderEpoch(-1), Offset(0));
         }
-        if !self.rotten.is_empty()
-            && self.rotten.contains(&(node, format!("{}-{}", state.topic, state.index)))
+        if !self.corrupt.is_empty()
+            && self.corrupt.contains(&(node, format!("{}-{}", state.topic, state.index)))
         {
             log.units.clear();
             (log.compared, log.below_watermark, log.matched.1) = (0, 0, 0);

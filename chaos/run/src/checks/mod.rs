@@ -3,6 +3,7 @@
 pub(crate) mod bucket;
 pub(crate) mod catch_up;
 pub(crate) mod changes;
+pub(crate) mod comparison;
 pub(crate) mod deadlines;
 pub(crate) mod decisions;
 pub(crate) mod ending;
@@ -14,7 +15,6 @@ pub(crate) mod health;
 pub(crate) mod images;
 pub(crate) mod invariants;
 pub(crate) mod journals;
-pub(crate) mod judge;
 pub(crate) mod model;
 pub(crate) mod position;
 pub(crate) mod probes;
@@ -48,7 +48,7 @@ use self::{
     watch::SharedWatch,
 };
 use crate::{
-    cluster::{Cluster, look::Look},
+    cluster::{Cluster, view::ClusterView},
     common::{hosts::copy_name, settings::config, spec::Spec, spent::Spent},
     plan::Oracle,
     workloads::clients::Clients,
@@ -145,7 +145,7 @@ impl<'a> Checker<'a> {
         if self.watch.lock().scope.is_off {
             return Ok(());
         }
-        let mut look = Look::at(&up);
+        let mut look = ClusterView::at(&up);
         self.changes.note(world.elapsed(), &look, &cluster.recorder, &mut self.watch.lock().probes);
         self.queue.iter_mut().for_each(|queue| queue.observe(world.elapsed(), &look));
         if !is_checked {

@@ -23,9 +23,9 @@ use super::{
 use crate::{
     cluster::Cluster,
     common::hosts::{client_name, name, reader_name},
-    excuses::{Ailment, Elections, Relaxed},
+    excuses::{DiskFault, Elections, Relaxed},
     plan::{Oracle, Plan, Topic},
-    workloads::{group::Told, operator::SIDE_TOPIC, readers::Saw, shared},
+    workloads::{group::MemberEvent, operator::SIDE_TOPIC, readers::Observation, shared},
 };
 
 /// How often progress is sampled.
@@ -63,19 +63,21 @@ impl Checker<'_> {
             );
         };
         for (at, saw) in self.clients.readings.iter().enumerate() {
-            let partition =
-                |saw: &Saw| if let Saw::Record(partition, ..) = saw { Some(*partition) } else { None };
+            let partition = |saw: &Observation| {
+                if let Observation::Record(partition, ..) = saw { Some(*partition) } else { None }
+            };
             count_reads(&reader_name(at), &mut saw.lock().iter().filter_map(partition));
         }
         let group = self.clients.group.lock();
         if !plan.members.is_empty() {
-            let partition = |(_, event): &(usize, Told)| {
-                if let Told::Read((_, index), _) = event { Some(*index) } else { None }
+            let partition = |(_, event): &(usize, MemberEvent)| {
+                if let MemberEvent::Read((_, index), _) = event { Some(*index) } else { None }
             };
             count_reads("the group", &mut group.iter().filter_map(partition));
             // Others commit too rarely for any bound.
             if plan.members.iter().all(|member| member.commits_one_in * member.work_ms <= 2_000) {
-                let commits = group.iter().filter(|(_, event)| matches!(event, Told::Committed(_))).count();
+                let commits =
+                    group.iter().filter(|(_, event)| matches!(event, MemberEvent::Committed(_))).count();
                 progress.insert("the group's committer".into(), commits as u64);
             }
         }
@@ -117,7 +119,7 @@ impl Checker<'_> {
         serves
             && !outages.held.contains(&node)
             && !outages.slow.contains(&node)
-            && !self.watch.lock().excuses.disks.is_ailing(node)
+            && !self.watch.lock().excuses.disks.is_faulty(node)
             && outages.blocks.iter().any(|(_, count)| *count > 0)
             && outages.blocks.iter().all(|((from, to), count)| *count == 0 || is_node(from) && is_node(to))
     }
@@ -141,7 +143,7 @@ impl Checker<'_> {
     pub(super) fn excuse_of_progress(&self, cluster: &Cluster<'_>, now: Duration) -> Option<Relaxed> {
         /// A cluster without faults is serving by this time.
         const STARTED: Duration = Duration::from_secs(3);
-        if !cluster.outages.hindered.is_empty() {
+        if !cluster.outages.disrupted.is_empty() {
             return Some(Relaxed::HeldUp);
         }
         (now > STARTED && self.healthy_quorum(cluster).is_none()).then_some(Relaxed::NoQuorum)
@@ -154,7 +156,7 @@ impl Checker<'_> {
         }
         let healthy = self.healthy_nodes(cluster);
         let newest = cluster.quorum().into_iter().map(|(_, view)| view).max_by_key(|view| view.replayed);
-        let search = if !cluster.outages.hindered.is_empty() || self.healthy_quorum(cluster).is_none() {
+        let search = if !cluster.outages.disrupted.is_empty() || self.healthy_quorum(cluster).is_none() {
             LeaderSearch::Unbounded
         } else if self.is_one_node_isolated(cluster, &healthy) {
             LeaderSearch::AfterIsolation(self.service.owed_since)
@@ -171,7 +173,7 @@ impl Checker<'_> {
                     |node: &i32| healthy.contains(&(*node as usize)) && !self.is_damaged(*node, topic, index);
                 let min_in_sync = image.min_in_sync(topic, partition.replicas.len() - partition.adding.len());
                 let (outages, client) = (&cluster.outages, client_name(index.0 as usize));
-                let is_reached = !outages.hindered.contains(&client)
+                let is_reached = !outages.disrupted.contains(&client)
                     && !outages.is_blocked(&client, &name(node))
                     && !outages.is_blocked(&name(node), &client);
                 // Only the controller can decide a proposal.
@@ -214,13 +216,13 @@ impl Checker<'_> {
             self.service.held_by_store.insert(producer, now);
         }
         // A node that is only delayed stays in the cluster, and any client may wait for it.
-        let Some(healthy) = self.enough_healthy(cluster).filter(|_| cluster.outages.hindered.is_empty())
+        let Some(healthy) = self.enough_healthy(cluster).filter(|_| cluster.outages.disrupted.is_empty())
         else {
             self.service.owed_since = now;
             return Ok(());
         };
         let has_hung_disk =
-            (1..=self.plan.nodes).any(|node| self.watch.lock().excuses.disks.has(node, Ailment::HungDisk));
+            (1..=self.plan.nodes).any(|node| self.watch.lock().excuses.disks.has(node, DiskFault::HungDisk));
         let bound = Duration::from_millis(
             self.plan.service_bound_ms() + if has_hung_disk { Plan::HUNG_DISK_MS } else { 0 },
         );
@@ -310,8 +312,8 @@ impl Checker<'_> {
             cluster.nodes[*node].served.lock().is_some()
                 && !outages.held.contains(node)
                 && !outages.slow.contains(node)
-                && !outages.hindered.contains(&name(*node))
-                && !watch.excuses.disks.is_ailing(*node)
+                && !outages.disrupted.contains(&name(*node))
+                && !watch.excuses.disks.is_faulty(*node)
                 && !is_cut_off(*node)
         };
         nodes.clone().filter(is_healthy).collect_tree()
@@ -334,7 +336,7 @@ impl Checker<'_> {
         let has_majority = newest.members.voters.len() / 2 < voting.count();
         // A controller that is only delayed is not replaced.
         let is_hindered = views.iter().any(|(node, view)| {
-            view.leader == Some(view.replica.node) && cluster.outages.hindered.contains(&name(*node))
+            view.leader == Some(view.replica.node) && cluster.outages.disrupted.contains(&name(*node))
         });
         (has_majority && are_connected && !is_hindered).then(|| (healthy, newest.image.clone()))
     }

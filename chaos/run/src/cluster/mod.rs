@@ -1,8 +1,8 @@
 //! The brokers of a run and the links between them. Faults change these, and checks read them.
 
-pub(crate) mod look;
 pub(crate) mod outages;
 pub(crate) mod recorder;
+pub(crate) mod view;
 
 use std::{
     sync::{

@@ -39,7 +39,7 @@ pub(crate) struct Outages {
     /// When the last `FrozenDisk` fault ends.
     pub(crate) freezes_end: Duration,
     /// The hosts whose messages or tasks aimed faults may delay, drop or duplicate.
-    pub(crate) hindered: BTreeSet<String>,
+    pub(crate) disrupted: BTreeSet<String>,
     /// All faults are over.
     pub(crate) has_healed: bool,
     /// The final restart of all nodes has begun, and every partition had a leader before it.

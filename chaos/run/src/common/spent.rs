@@ -14,7 +14,7 @@ pub struct Spent {
     /// Recovering crash images.
     pub images: Duration,
     /// Reading everything back at the end, and checking it.
-    pub judging: Duration,
+    pub checking: Duration,
 }
 
 /// Always equal, so that two runs compare as equal regardless of the time that they took.
@@ -31,7 +31,7 @@ impl std::ops::AddAssign for Spent {
         self.total += other.total;
         self.invariants += other.invariants;
         self.images += other.images;
-        self.judging += other.judging;
+        self.checking += other.checking;
     }
 }
 
@@ -39,12 +39,13 @@ impl std::fmt::Display for Spent {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let share =
             |part: Duration| 100.0 * part.as_secs_f64() / self.total.as_secs_f64().max(f64::MIN_POSITIVE);
-        let (invariants, images, judging) = (share(self.invariants), share(self.images), share(self.judging));
-        let rest = 100.0 - invariants - images - judging;
+        let (invariants, images, checking) =
+            (share(self.invariants), share(self.images), share(self.checking));
+        let rest = 100.0 - invariants - images - checking;
         write!(
             f,
             "of the time, {rest:.0} % went to nodes, clients and their world, {invariants:.0} % to invariants, {images:.0} % to \
-             images of disks, {judging:.0} % to reading back and checking"
+             images of disks, {checking:.0} % to reading back and checking"
         )
     }
 }

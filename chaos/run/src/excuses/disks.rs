@@ -15,7 +15,7 @@ const RECOVERY: Duration = Duration::from_secs(5);
 
 /// A fault of a node's disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Ailment {
+pub(crate) enum DiskFault {
     /// A failed write or sync is final, so this lasts until the process ends.
     FailedWrites,
     FailedReads,
@@ -27,7 +27,7 @@ pub(crate) enum Ailment {
 pub(crate) struct Disks {
     now: Duration,
     /// The disk faults that each node's process has had, each with the end of its effect.
-    ailments: BTreeMap<(usize, Ailment), Duration>,
+    ailments: BTreeMap<(usize, DiskFault), Duration>,
     /// The damaged files of each node, with the end of their effects.
     damaged: BTreeMap<(usize, String), Duration>,
     /// When each node last had failing writes.
@@ -40,33 +40,33 @@ impl Disks {
     pub(super) fn advance(&mut self, now: Duration) {
         self.now = now;
         self.damaged.retain(|_, until| now < *until);
-        let failing = self.ailments.keys().filter(|(_, ailment)| *ailment == Ailment::FailedWrites);
+        let failing = self.ailments.keys().filter(|(_, ailment)| *ailment == DiskFault::FailedWrites);
         self.failed_at.extend(failing.map(|(node, _)| (*node, now)));
     }
 
     /// Records a disk fault that lasts until `end`.
-    pub(crate) fn afflict(&mut self, node: usize, ailment: Ailment, end: Duration) {
+    pub(crate) fn note_disk_fault(&mut self, node: usize, ailment: DiskFault, end: Duration) {
         let until = self.ailments.entry((node, ailment)).or_default();
         *until = end.saturating_add(RECOVERY).max(*until);
     }
 
     /// Records how a node's disk fails from now on, and returns the kinds of fault that begin.
-    pub(crate) fn set_faults(&mut self, node: usize, faults: DiskFaults) -> Vec<Ailment> {
-        for ailment in [Ailment::FailedReads, Ailment::FullDisk] {
+    pub(crate) fn set_faults(&mut self, node: usize, faults: DiskFaults) -> Vec<DiskFault> {
+        for ailment in [DiskFault::FailedReads, DiskFault::FullDisk] {
             self.ailments
                 .entry((node, ailment))
                 .and_modify(|until| *until = (self.now + RECOVERY).min(*until));
         }
         let all = [
-            (Ailment::FailedWrites, faults.sync_fails + faults.write_fails + faults.fails_at > 0),
-            (Ailment::FailedReads, faults.read_fails > 0),
-            (Ailment::FullDisk, faults.room_taken > 0 || faults.capacity_bytes != u64::MAX),
-            (Ailment::HungDisk, faults.syncs_from_ns > 0),
+            (DiskFault::FailedWrites, faults.sync_fails + faults.write_fails + faults.fails_at > 0),
+            (DiskFault::FailedReads, faults.read_fails > 0),
+            (DiskFault::FullDisk, faults.room_taken > 0 || faults.capacity_bytes != u64::MAX),
+            (DiskFault::HungDisk, faults.syncs_from_ns > 0),
         ];
         let begun: Vec<_> = all.into_iter().filter_map(|(ailment, is)| is.then_some(ailment)).collect();
         for &ailment in &begun {
-            let is_hung = ailment == Ailment::HungDisk;
-            self.afflict(
+            let is_hung = ailment == DiskFault::HungDisk;
+            self.note_disk_fault(
                 node,
                 ailment,
                 if is_hung { Duration::from_nanos(faults.syncs_from_ns) } else { Duration::MAX },
@@ -78,7 +78,7 @@ impl Disks {
     /// Notes that a node is about to start without one of its disks.
     pub(crate) fn exchange(&mut self, node: usize) {
         self.exchanged.insert(node);
-        self.afflict(node, Ailment::FailedWrites, Duration::MAX);
+        self.note_disk_fault(node, DiskFault::FailedWrites, Duration::MAX);
     }
 
     /// Clears the disk faults of a node whose process has ended.
@@ -86,7 +86,7 @@ impl Disks {
         self.ailments.retain(|(of, _), _| *of != node);
     }
 
-    pub(crate) fn has(&self, node: usize, ailment: Ailment) -> bool {
+    pub(crate) fn has(&self, node: usize, ailment: DiskFault) -> bool {
         self.ailments.get(&(node, ailment)).is_some_and(|until| self.now < *until)
     }
 
@@ -96,7 +96,7 @@ impl Disks {
 
     /// Whether a node's disk may return errors.
     pub(crate) fn is_failing(&self, node: usize) -> bool {
-        self.has(node, Ailment::FailedWrites) || self.has(node, Ailment::FailedReads)
+        self.has(node, DiskFault::FailedWrites) || self.has(node, DiskFault::FailedReads)
     }
 
     pub(crate) fn had_failed_writes(&self, node: usize, since: Duration) -> bool {
@@ -105,25 +105,25 @@ impl Disks {
 
     /// Whether a running node may have reopened a log after a write that found no space.
     pub(crate) fn was_full_since(&self, node: usize, since: Duration) -> bool {
-        self.ailments.get(&(node, Ailment::FullDisk)).is_some_and(|until| since < *until)
+        self.ailments.get(&(node, DiskFault::FullDisk)).is_some_and(|until| since < *until)
     }
 
     /// Whether a compaction in a node's process may have failed. That log is then not compacted for a minute
     /// or longer.
     pub(crate) fn may_delay_compaction(&self, node: usize) -> bool {
-        self.ailments.keys().any(|(of, ailment)| *of == node && *ailment != Ailment::HungDisk)
+        self.ailments.keys().any(|(of, ailment)| *of == node && *ailment != DiskFault::HungDisk)
     }
 
     /// Whether a node as a whole may be unable to work.
-    pub(crate) fn is_ailing(&self, node: usize) -> bool {
+    pub(crate) fn is_faulty(&self, node: usize) -> bool {
         self.ailments.iter().any(|((of, _), until)| *of == node && self.now < *until)
             || self.is_damaged(node, METADATA_LOG)
     }
 
     /// Whether a node may wait for its disk. A read or write that fails only takes its own replica offline.
     pub(crate) fn may_block(&self, node: usize) -> bool {
-        self.has(node, Ailment::HungDisk)
-            || self.has(node, Ailment::FullDisk)
+        self.has(node, DiskFault::HungDisk)
+            || self.has(node, DiskFault::FullDisk)
             || self.is_damaged(node, METADATA_LOG)
     }
 
@@ -182,13 +182,13 @@ mod tests {
         disks.set_faults(1, DiskFaults { read_fails: 1, ..DiskFaults::default() });
         disks.set_faults(2, DiskFaults { sync_fails: 1, ..DiskFaults::default() });
         disks.advance(10 * RECOVERY);
-        assert_eq!([1, 2, 3].map(|node| disks.is_ailing(node)), [true, true, false]);
+        assert_eq!([1, 2, 3].map(|node| disks.is_faulty(node)), [true, true, false]);
         disks.set_faults(1, DiskFaults::default());
         disks.set_faults(2, DiskFaults::default());
         disks.advance(11 * RECOVERY);
-        assert_eq!([1, 2].map(|node| disks.is_ailing(node)), [false, true]);
+        assert_eq!([1, 2].map(|node| disks.is_faulty(node)), [false, true]);
         disks.process_ended(2);
-        assert!(!disks.is_ailing(2));
+        assert!(!disks.is_faulty(2));
     }
 
     #[test]
@@ -197,7 +197,7 @@ mod tests {
         disks.damage(1, "t-0/00000000000000000000.log");
         disks.process_ended(1);
         assert_eq!(Vec::from_iter(disks.corrupt_replicas("t-0")), [1]);
-        assert!(!disks.is_damaged(1, "t-1") && !disks.is_damaged(2, "t-0") && !disks.is_ailing(1));
+        assert!(!disks.is_damaged(1, "t-1") && !disks.is_damaged(2, "t-0") && !disks.is_faulty(1));
         disks.replaced(1, "t-0");
         disks.advance(RECOVERY);
         assert!(!disks.is_damaged(1, "t-0"));

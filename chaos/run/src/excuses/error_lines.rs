@@ -10,16 +10,16 @@ use self::Cause::{
     Damage, DamageElsewhere, Disk, JournalDamage, MetadataDamage, ReplacedDisk, Store, Unclean,
 };
 use super::{
-    Ailment::{FailedReads, FailedWrites, FullDisk, HungDisk},
+    DiskFault::{FailedReads, FailedWrites, FullDisk, HungDisk},
     Excuses,
-    disks::Ailment,
+    disks::DiskFault,
 };
 use crate::common::settings::METADATA_LOG;
 
 /// A fault that explains a line.
 enum Cause {
     /// The node has this disk fault now.
-    Disk(Ailment),
+    Disk(DiskFault),
     /// The node's replica of a partition that the line names is damaged.
     Damage,
     /// Another node's replica of that partition is damaged, or that node has reported the partition after

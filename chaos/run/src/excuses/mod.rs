@@ -16,7 +16,7 @@ use crate::plan::Plan;
 
 pub(crate) use self::{
     clocks::Clocks,
-    disks::{Ailment, Disks},
+    disks::{DiskFault, Disks},
     elections::Elections,
     error_lines::ErrorLines,
     relaxed::{PROBE_PREFIX, Relaxed, sent_while_forgotten},
@@ -60,7 +60,7 @@ impl Excuses {
     pub(crate) fn of_partition(&self, name: &str, replicas: &[i32]) -> impl Iterator<Item = Relaxed> + use<> {
         let has_replica = |is_on: &dyn Fn(usize) -> bool| replicas.iter().any(|node| is_on(*node as usize));
         let all = [
-            (Relaxed::FaultyDisk, has_replica(&|node| self.disks.is_ailing(node))),
+            (Relaxed::FaultyDisk, has_replica(&|node| self.disks.is_faulty(node))),
             (Relaxed::DamagedFile, has_replica(&|node| self.disks.is_damaged(node, name))),
             (Relaxed::WrongClock, Some(self.now) <= self.clocks.held_until(name)),
             (Relaxed::UncleanElection, self.elections.was_unclean(name)),

@@ -163,7 +163,7 @@ impl Aims {
 
     /// Returns the hosts whose messages or tasks a fault has hit, for as long as that fault or its last delay
     /// lasts.
-    pub(crate) fn hindered(&self, now: Duration) -> BTreeSet<String> {
+    pub(crate) fn disrupted(&self, now: Duration) -> BTreeSet<String> {
         self.hindered_until
             .iter()
             .filter(|(_, until)| now < **until)

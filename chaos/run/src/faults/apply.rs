@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     common::hosts::{OPERATOR, member_name, name},
-    excuses::Ailment,
+    excuses::DiskFault,
     journal::Fact,
     plan::{Fault, Flush, Oracle, Who},
     workloads::{
@@ -259,9 +259,9 @@ impl Nemesis<'_, '_> {
         let ailments = self.checker.watch.lock().excuses.disks.set_faults(node, faults);
         for ailment in ailments {
             let words = match ailment {
-                Ailment::FailedWrites | Ailment::FailedReads => "has a disk that returns errors",
-                Ailment::FullDisk => "has a full disk",
-                Ailment::HungDisk => "has a disk that completes no sync",
+                DiskFault::FailedWrites | DiskFault::FailedReads => "has a disk that returns errors",
+                DiskFault::FullDisk => "has a full disk",
+                DiskFault::HungDisk => "has a disk that completes no sync",
             };
             self.cluster.record(&name(node), Fact::Struck(words.to_owned()));
         }

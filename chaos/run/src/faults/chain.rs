@@ -224,7 +224,7 @@ impl Nemesis<'_, '_> {
     fn await_calm(&mut self) {
         let has_ailments = {
             let watch = self.checker.watch.lock();
-            (1..=self.plan.nodes).any(|node| watch.excuses.disks.is_ailing(node))
+            (1..=self.plan.nodes).any(|node| watch.excuses.disks.is_faulty(node))
         };
         let has_faults = !self.faults.timeline.is_empty();
         if !has_faults && !has_ailments && self.is_calm() {

@@ -82,7 +82,7 @@ impl Nemesis<'_, '_> {
 
     /// Whether a node has damage that it may not have noticed, or a disk that keeps failing.
     pub(crate) fn has_damage(&self) -> bool {
-        !self.faults.losses.rotten.is_empty() || !self.faults.losses.failing.is_empty()
+        !self.faults.losses.corrupt.is_empty() || !self.faults.losses.failing.is_empty()
     }
 
     /// Replaces the disk of a stopped node with an empty one.

@@ -102,7 +102,7 @@ impl Nemesis<'_, '_> {
         if first.is_some() && self.cluster.find(Who::Controller).is_some() {
             self.faults.aims.lock().first_controller = None;
         }
-        self.cluster.outages.hindered = self.faults.aims.lock().hindered(self.world.elapsed());
+        self.cluster.outages.disrupted = self.faults.aims.lock().disrupted(self.world.elapsed());
     }
 
     /// Applies the object store faults that are due, and backs up the bucket when the plan says so.

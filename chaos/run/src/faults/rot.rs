@@ -70,7 +70,7 @@ impl Nemesis<'_, '_> {
             let byte = if is_readable { world.byte_of(&name, path, at) } else { None };
             let what = if is_readable { "changes" } else { "cannot be read any more" };
             world.trace(&name, format_args!("byte {at} of {path} {what}"));
-            self.faults.losses.rotten.push(CorruptByte { node, path: path.to_owned(), at, byte });
+            self.faults.losses.corrupt.push(CorruptByte { node, path: path.to_owned(), at, byte });
             self.note_damage(node, path);
             self.forget_repaired();
         }
@@ -196,20 +196,20 @@ impl Nemesis<'_, '_> {
 
     /// Forgets the corrupt bytes that were repaired, or were removed with their file.
     pub(crate) fn forget_repaired(&mut self) {
-        if self.faults.losses.rotten.is_empty() {
+        if self.faults.losses.corrupt.is_empty() {
             return;
         }
         let world = self.world;
-        self.faults.losses.rotten.retain(|CorruptByte { node, path, at, byte }| match byte {
+        self.faults.losses.corrupt.retain(|CorruptByte { node, path, at, byte }| match byte {
             Some(_) => world.byte_of(&name(*node), path, *at) == *byte,
             None => world.is_broken(&name(*node), path, *at),
         });
-        self.checker.invariants.rotten = self
+        self.checker.invariants.corrupt = self
             .faults
             .losses
-            .rotten
+            .corrupt
             .iter()
-            .map(|rotten| (rotten.node, parent(&rotten.path).to_owned()))
+            .map(|corrupt| (corrupt.node, parent(&corrupt.path).to_owned()))
             .collect_tree();
     }
 }

@@ -32,7 +32,7 @@ pub(crate) struct Losses {
     /// When the operator last began to remove a voter.
     pub(crate) removal_at: Option<Duration>,
     /// Corrupt bytes that have not been repaired yet.
-    pub(crate) rotten: Vec<CorruptByte>,
+    pub(crate) corrupt: Vec<CorruptByte>,
     /// Nodes that have each other's disks.
     pub(crate) swapped: BTreeSet<[usize; 2]>,
     /// Backups of disks, which a later fault restores.

@@ -25,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::nodes::Nodes;
 use crate::{
-    checks::judge::{Told, judge},
+    checks::comparison::{ClientHistories, compare},
     faults::{action::Action, timeline::timeline},
     plan::{Fault, Plan},
     workloads::{
@@ -215,9 +215,9 @@ impl<'a, F: FnMut(&str)> Live<'a, F> {
                 let trimmed = self.trimmed.of(TOPIC);
                 // With real clocks and segment boundaries, it is unknown which records retention must keep.
                 let young = (0 < self.plan.retained_ms).then(BTreeMap::new);
-                let observed = Told { histories, group, readings, trimmed, young };
+                let observed = ClientHistories { histories, group, readings, trimmed, young };
                 verdict.violations.extend(
-                    judge(self.plan, &observed, &read, self.plan).violations.into_iter().map(String::from),
+                    compare(self.plan, &observed, &read, self.plan).violations.into_iter().map(String::from),
                 );
             }
             Err(why) => verdict.violations.push(why),

@@ -41,6 +41,6 @@ impl Run<'_> {
         });
         let late = "STUCK: the state of the share group cannot be read within ten minutes";
         let read = self.await_result(result, 600, late).await?;
-        Ok(read.map_or_else(|why| vec![why], |read| self.checker.judge_queue(evidence, read)))
+        Ok(read.map_or_else(|why| vec![why], |read| self.checker.check_queue_results(evidence, read)))
     }
 }

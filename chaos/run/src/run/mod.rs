@@ -29,7 +29,7 @@ use self::{
 };
 use crate::{
     check::Misplaced,
-    checks::{Checker, judge::Judgement, watch::SharedWatch},
+    checks::{Checker, comparison::Comparison, watch::SharedWatch},
     cluster::{Cluster, recorder::Recorder},
     common::{settings::links, spec::Spec, spent},
     faults::{Faults, Nemesis, action::Action, store::Store},
@@ -55,7 +55,7 @@ pub use self::{
 pub use crate::{cluster::recorder::Observed, common::spent::Spent, faults::action::FAULT_NAMES};
 
 /// How often the invariants are checked.
-pub const LOOK: Duration = Duration::from_millis(10);
+pub const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Runs a plan, and retains the last `keep` lines of its trace.
 ///
@@ -288,7 +288,7 @@ impl<'a> Run<'a> {
                 Some(at) => self.watch_until(at).await?,
                 None if world.elapsed() < end => self.watch_until(end).await?,
                 None if !self.scenario_may_inject() && self.faults.chain.is_over() => break,
-                None => self.watch_until(world.elapsed() + LOOK).await?,
+                None => self.watch_until(world.elapsed() + CHECK_INTERVAL).await?,
             }
         }
         self.stats.events_under_load = world.trace_hash().1;
@@ -361,9 +361,9 @@ impl<'a> Run<'a> {
         if plan.oracle == Oracle::Promise {
             self.violations.extend(self.checker.models.finish().err());
         }
-        let Judgement { violations: found, seen, .. } = self.checker.compare_histories(&read);
+        let Comparison { violations: found, seen, .. } = self.checker.compare_histories(&read);
         self.stats.seen = seen;
-        self.checker.spent.judging += spent::now() - before;
+        self.checker.spent.checking += spent::now() - before;
         self.clients
             .histories
             .iter()

@@ -21,7 +21,7 @@ use crate::{
     },
     cluster::{Cluster, recorder::Recorder},
     common::hosts::broker,
-    excuses::Ailment,
+    excuses::DiskFault,
     faults::aims::SharedAims,
     journal::Fact,
     logs,
@@ -246,7 +246,7 @@ impl Observer for Monitor {
         watch.probes.reach(Probe::Stalled(point), world.elapsed());
         // To the broker, a stalled flusher looks like a hung disk.
         if let (Point::Synced, Some(number)) = (point, number) {
-            watch.excuses.disks.afflict(number, Ailment::HungDisk, world.elapsed() + time);
+            watch.excuses.disks.note_disk_fault(number, DiskFault::HungDisk, world.elapsed() + time);
         }
         let words = format_args!("has a task that waits {time:?} at the race point {point:?}");
         world.remark(node, format_args!("fault: {words}"));

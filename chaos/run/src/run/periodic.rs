@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{LOOK, Run};
+use super::{CHECK_INTERVAL, Run};
 use crate::common::spent;
 use ottla_chaos_check::Violation;
 
@@ -20,7 +20,7 @@ impl Run<'_> {
             if let Some(result) = result() {
                 return Ok(result.map_err(Violation::new));
             }
-            self.watch_until(self.world.elapsed() + LOOK).await?;
+            self.watch_until(self.world.elapsed() + CHECK_INTERVAL).await?;
         }
         Ok(Err(late.into()))
     }
@@ -41,7 +41,8 @@ impl Run<'_> {
             }
             // A vote that is granted before it is durable reaches the disk within milliseconds, so a
             // `SplitVote` fault needs finer steps to crash the voter in between.
-            let step = if self.cluster.outages.split.is_some() { Duration::from_millis(1) } else { LOOK };
+            let step =
+                if self.cluster.outages.split.is_some() { Duration::from_millis(1) } else { CHECK_INTERVAL };
             self.world.sleep((at - self.world.elapsed()).min(step)).await;
             let before = spent::now();
             let looked = self.look();

@@ -14,10 +14,10 @@ use super::{
     target::{TOPIC, Target},
 };
 
-pub use ottla_chaos_check::readers::{Allowed, Saw, check};
+pub use ottla_chaos_check::readers::{Allowed, Observation, check};
 
 /// The observations of each reader, in their order.
-pub type Readings = Arc<Vec<Mutex<Vec<Saw>>>>;
+pub type Readings = Arc<Vec<Mutex<Vec<Observation>>>>;
 
 /// Reads every partition from its start, until its node goes down.
 pub(crate) async fn read<E: Env>(env: E, from: Target, at: usize, readings: Readings) {
@@ -31,12 +31,12 @@ pub(crate) async fn read<E: Env>(env: E, from: Target, at: usize, readings: Read
             env.sleep(Duration::from_millis(100)).await;
         }
     }
-    let saw = |what: Saw| readings[at].lock().push(what);
+    let saw = |what: Observation| readings[at].lock().push(what);
     loop {
         match consumer.poll().await {
             Ok(records) => {
                 for record in records {
-                    saw(Saw::Record(
+                    saw(Observation::Record(
                         record.partition,
                         record.offset,
                         record.value.unwrap_or_default().to_vec(),
@@ -48,7 +48,7 @@ pub(crate) async fn read<E: Env>(env: E, from: Target, at: usize, readings: Read
         if env.random_u64().is_multiple_of(8) {
             let partition = (env.random_u64() % partitions.max(1) as u64) as i32;
             if let Ok(end) = client.list_offset(TOPIC, partition, -1).await {
-                saw(Saw::End(partition, end));
+                saw(Observation::End(partition, end));
             }
         }
     }
@@ -56,6 +56,6 @@ pub(crate) async fn read<E: Env>(env: E, from: Target, at: usize, readings: Read
 
 /// Returns how many records the readers received.
 pub(crate) fn read_of(readings: &Readings) -> u64 {
-    let is_record = |saw: &&Saw| matches!(saw, Saw::Record(..));
+    let is_record = |saw: &&Observation| matches!(saw, Observation::Record(..));
     readings.iter().map(|saw| saw.lock().iter().filter(is_record).count() as u64).sum()
 }

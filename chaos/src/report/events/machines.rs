@@ -2,7 +2,7 @@
 
 use ottla_chaos_run::{
     Subject,
-    group::{GROUP, Told},
+    group::{GROUP, MemberEvent},
 };
 use ottla_client::assignor::Partitions;
 use ottla_core::env::disk::parent;
@@ -130,14 +130,14 @@ fn note_link(graph: &mut Graph, entry: &Entry, to: &str, is_blocked: bool) {
     }
 }
 
-fn of_member(told: &Told) -> Option<String> {
+fn of_member(event: &MemberEvent) -> Option<String> {
     let indexes = |partitions: &Partitions| Vec::from_iter(partitions.values().flatten().copied());
-    Some(match told {
-        Told::Owns(generation, owned) => {
+    Some(match event {
+        MemberEvent::Owns(generation, owned) => {
             format!("owns the partitions {:?} in generation {generation}", indexes(owned))
         }
-        Told::GaveUp(given) => format!("gives up the partitions {:?}", indexes(given)),
-        Told::Lost => "learns that it has lost its partitions".to_owned(),
-        Told::Read(..) | Told::Commits(..) | Told::Committed(_) => return None,
+        MemberEvent::GaveUp(given) => format!("gives up the partitions {:?}", indexes(given)),
+        MemberEvent::Lost => "learns that it has lost its partitions".to_owned(),
+        MemberEvent::Read(..) | MemberEvent::Commits(..) | MemberEvent::Committed(_) => return None,
     })
 }

@@ -21,7 +21,7 @@ use super::{
     writes::{LocalStartWrite, Writes},
 };
 use crate::{
-    cluster::look::Look,
+    cluster::view::ClusterView,
     common::{settings::URL, spec::Spec},
     excuses::Excuses,
     plan::{TieringPlan, Topic},
@@ -136,7 +136,7 @@ impl BucketChecks {
     }
 
     /// TIER-4: a manifest has the records of the leader whose fence it has.
-    fn check_leaders(&mut self, look: &Look<'_>, writes: &Writes) -> Result<(), Violation> {
+    fn check_leaders(&mut self, look: &ClusterView<'_>, writes: &Writes) -> Result<(), Violation> {
         for ((node, _, running), state) in look.replicas.iter().filter(|(_, state)| state.leads) {
             let id = PartitionId { topic: state.topic_id, index: state.index };
             let Some(folder) = self.contents.folders.get(&id) else { continue };

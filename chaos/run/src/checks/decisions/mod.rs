@@ -61,12 +61,12 @@ use super::{
     writes::Writes,
 };
 use crate::{
-    cluster::look::Look,
+    cluster::view::ClusterView,
     common::{
         hosts::broker,
         settings::{METADATA_LOG, config},
     },
-    excuses::{Ailment, Excuses},
+    excuses::{DiskFault, Excuses},
     plan::{Api, Flush, Oracle, Plan, Topic},
     workloads::operator::UNSYNCED_TOPIC,
 };
@@ -195,7 +195,7 @@ impl DecisionChecks<'_> {
     }
 
     /// Checks the nodes and leaders periodically. A leader on the controller's node sends no message for a proposal.
-    pub(crate) fn check_leaders(&mut self, world: &World, look: &Look<'_>) {
+    pub(crate) fn check_leaders(&mut self, world: &World, look: &ClusterView<'_>) {
         let newest = &mut self.decisions.newest;
         if let Some(view) =
             look.views.iter().max_by_key(|view| view.replayed).filter(|view| newest.0 < view.replayed)
@@ -340,7 +340,7 @@ impl Checks {
                     PartitionId { topic: topic.topic_id, index: PartitionIndex(partition.partition_index) };
                 if topic.topic_id == METADATA_TOPIC {
                     // A voter set takes effect when it is appended, although a full disk may delay its write.
-                    if evidence.excuses.disks.has(node, Ailment::FullDisk)
+                    if evidence.excuses.disks.has(node, DiskFault::FullDisk)
                         && let Some(view) = evidence.quorum(node)
                     {
                         self.voters.add(&view.members.voters);

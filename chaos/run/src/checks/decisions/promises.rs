@@ -8,7 +8,7 @@ use ottla_core::types::{PartitionId, PartitionIndex};
 use ottla_net::messages::generated::alter_partition::AlterPartitionRequest;
 
 use super::evidence::{Evidence, name_of};
-use crate::{cluster::look::Up, common::settings::METADATA_LOG};
+use crate::{cluster::view::Up, common::settings::METADATA_LOG};
 
 /// An in-sync set that a leader has sent to the controller.
 struct Proposal {

@@ -38,7 +38,7 @@ pub(super) fn check_truncation(
     };
     let Excuses { disks, elections, .. } = evidence.excuses;
     let is_excused =
-        disks.is_ailing(node) || disks.is_damaged(node, partition) || elections.was_unclean(partition);
+        disks.is_faulty(node) || disks.is_damaged(node, partition) || elections.was_unclean(partition);
     match (evidence.serves(node) && !is_excused).then(lost).flatten() {
         Some((offset, leader)) => Err(Violation::new(format!(
             "REPL-12: node {node}, which is in sync, truncates offset {offset} of {partition}, which its leader b{leader} has committed"

@@ -8,7 +8,7 @@ use ottla_sim::{World, durability::Durability};
 use super::Context;
 use crate::{
     checks::{journals::Journals, writes::Chain},
-    cluster::look::Up,
+    cluster::view::Up,
     plan::Flush,
     workloads::operator::UNSYNCED_TOPIC,
 };

@@ -21,7 +21,7 @@ use ottla_sim::World;
 use self::{coordinators::Coordinators, files::Files, metadata::Metadata};
 use super::watch::Watch;
 use crate::{
-    cluster::look::Look,
+    cluster::view::ClusterView,
     common::spec::Spec,
     plan::Topic,
     workloads::{
@@ -36,7 +36,7 @@ pub(crate) use self::partition::Partition;
 pub(crate) struct Context<'a> {
     pub(crate) world: &'a World,
     pub(crate) plan: &'a Spec,
-    pub(crate) look: &'a Look<'a>,
+    pub(crate) look: &'a ClusterView<'a>,
     pub(crate) watch: &'a mut Watch,
     pub(crate) trimmed: &'a Trimmed,
 }

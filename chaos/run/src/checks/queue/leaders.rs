@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, time::Duration};
 use ottla_chaos_check::queue::{Delivery, Origin};
 use ottla_core::collect::CollectTree;
 
-use crate::{cluster::look::Look, workloads::queue::TOPIC};
+use crate::{cluster::view::ClusterView, workloads::queue::TOPIC};
 
 /// The origin of a delivery by a node that could not be observed, as while it starts or stops.
 const UNKNOWN: Origin = Origin { memory: None, is_outdated: true, log_start: 0, highest_log_start: i64::MAX };
@@ -36,7 +36,7 @@ pub(super) struct Leaders {
 }
 
 impl Leaders {
-    pub(super) fn note(&mut self, now: Duration, look: &Look<'_>) {
+    pub(super) fn note(&mut self, now: Duration, look: &ClusterView<'_>) {
         let replicas = || look.replicas.iter().filter(|(_, state)| state.topic.as_str() == TOPIC);
         for (_, state) in replicas() {
             let highest = self.highest.entry(state.index.0).or_default();

@@ -5,7 +5,7 @@ mod leaders;
 use std::{collections::BTreeMap, time::Duration};
 
 use ottla_chaos_check::Violation;
-use ottla_chaos_check::queue::{Evidence, Owed, Place, Rules, check_completion, check_deliveries};
+use ottla_chaos_check::queue::{Evidence, Place, RequiredRecord, Rules, check_completion, check_deliveries};
 use ottla_sim::World;
 
 use self::leaders::Leaders;
@@ -15,9 +15,9 @@ use super::{
     share_state::StateWrites,
 };
 use crate::{
-    cluster::look::Look,
+    cluster::view::ClusterView,
     plan::{DeadLetters, Oracle, Order, Plan},
-    workloads::queue::{Board, Queue, TOPIC, ending::Final},
+    workloads::queue::{Queue, QueueState, TOPIC, ending::Final},
 };
 
 /// The queue of a run, and what was observed of it.
@@ -43,7 +43,7 @@ impl QueueChecks {
         })
     }
 
-    pub(crate) fn observe(&mut self, now: Duration, look: &Look<'_>) {
+    pub(crate) fn observe(&mut self, now: Duration, look: &ClusterView<'_>) {
         self.leaders.note(now, look);
         for partition in &self.queue.board().assigned {
             let end = self.leaders.highest.get(partition).map_or(0, |highest| highest.log_end);
@@ -56,7 +56,7 @@ impl QueueChecks {
     pub(crate) fn classify(
         &mut self,
         world: &World,
-        look: &Look<'_>,
+        look: &ClusterView<'_>,
         models: &Models,
         writes: &mut StateWrites,
     ) {
@@ -78,7 +78,7 @@ impl QueueChecks {
             };
             let digest =
                 log.deliverable(place.offset, self.queue.plan.read_committed, partition.clock(world));
-            list.extend(digest.map(|digest| Owed { place: *place, digest }));
+            list.extend(digest.map(|digest| RequiredRecord { place: *place, digest }));
             false
         });
     }
@@ -114,7 +114,7 @@ impl QueueChecks {
     /// Checks what the workers have received so far.
     pub(crate) fn check_deliveries(&self, may_lose: bool) -> Option<Violation> {
         let rules = self.rules(may_lose);
-        let Board { deliveries, resolved, .. } = &mut *self.queue.board();
+        let QueueState { deliveries, resolved, .. } = &mut *self.queue.board();
         for delivery in deliveries.iter_mut() {
             delivery.origin = self.leaders.origin(delivery);
             delivery.resolved_at = resolved.get(&delivery.place).copied();
@@ -158,7 +158,7 @@ fn may_be_compacted(models: &Models, place: Place, world: &World) -> bool {
 
 impl Checker<'_> {
     /// Returns the violations of a queue's completion. `evidence` is from before its state was read.
-    pub(crate) fn judge_queue(&self, mut evidence: Evidence, mut read: Final) -> Vec<Violation> {
+    pub(crate) fn check_queue_results(&self, mut evidence: Evidence, mut read: Final) -> Vec<Violation> {
         if self.plan.shared.is_some_and(|shared| shared.compact) {
             read.ending.records.retain(|owed| !may_be_compacted(&self.models, owed.place, self.world));
         }

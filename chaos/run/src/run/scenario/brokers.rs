@@ -7,7 +7,7 @@ use ottla_sim::SimEnv;
 use parking_lot::Mutex;
 
 use super::Control;
-use crate::{checks::invariants::Invariants, cluster::look::Look, excuses::Elections};
+use crate::{checks::invariants::Invariants, cluster::view::ClusterView, excuses::Elections};
 
 #[derive(Default)]
 struct State {
@@ -34,7 +34,7 @@ impl Brokers {
             let State { running, invariants, elections, .. } = &mut *state.lock();
             let up = Vec::from_iter(running.iter().map(|(node, (start, running))| (*node, *start, running)));
             invariants
-                .check(&Look::at(&up), elections)
+                .check(&ClusterView::at(&up), elections)
                 .map_err(|violation| format!("{violation} (in {name})"))
         });
     }

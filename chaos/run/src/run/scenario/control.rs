@@ -18,7 +18,7 @@ use crate::{
     faults::action::Action,
     journal::Fact,
     plan::{Fault, Plan},
-    run::LOOK,
+    run::CHECK_INTERVAL,
 };
 
 /// The node on which a scenario's clients run.
@@ -154,7 +154,7 @@ impl Control {
 
     async fn wait_for(&self, is_reached: impl Fn(&State) -> bool) {
         while !self.with(&is_reached) {
-            self.world().sleep(LOOK).await;
+            self.world().sleep(CHECK_INTERVAL).await;
         }
     }
 

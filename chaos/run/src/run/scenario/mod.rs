@@ -13,16 +13,16 @@ use self::{
     control::{CLIENTS, Phase, Request},
     hosts::Host,
 };
-use super::{LOOK, Run, run_observed, verdict::Verdict};
+use super::{CHECK_INTERVAL, Run, run_observed, verdict::Verdict};
 use crate::{
     checks::invariants::Invariants,
     cluster::{
-        look::Look,
         recorder::{Observed, Recorder},
+        view::ClusterView,
     },
     common::hosts::name,
     excuses::Elections,
-    faults::{action::Action, timeline::actions_of},
+    faults::action::Action,
     journal::Fact,
     plan::{Oracle, Plan},
 };
@@ -158,10 +158,8 @@ impl Run<'_> {
             match request {
                 Request::Act(action) => Box::pin(self.act(action)).await,
                 Request::Inject(fault) => {
-                    for (at, action) in actions_of(self.plan, self.world.elapsed().as_millis() as u64, fault)
-                    {
-                        self.nemesis().schedule(at, action);
-                    }
+                    let now_ms = self.world.elapsed().as_millis() as u64;
+                    self.nemesis().inject(now_ms, fault);
                 }
                 Request::Start(node, main) => self.host(node).replace(main),
                 Request::Disk(node, dir, faults) => {
@@ -251,7 +249,7 @@ impl Run<'_> {
             .enumerate()
             .filter_map(|(at, running)| Some((at + 1, peers[at].incarnation, running.as_ref()?)))
             .collect();
-        let mut look = Look::at(&up);
+        let mut look = ClusterView::at(&up);
         self.checker.watch.lock().scope.leave_out(&mut look.replicas);
         scenario
             .invariants
@@ -301,7 +299,7 @@ impl Run<'_> {
         control.state().phase = phase;
         let is_running = || control.state().wanted <= phase;
         while is_running() {
-            self.watch_until(self.world.elapsed() + LOOK).await?;
+            self.watch_until(self.world.elapsed() + CHECK_INTERVAL).await?;
         }
         self.check_scenario()
     }

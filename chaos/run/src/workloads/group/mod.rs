@@ -23,7 +23,7 @@ use super::{
 };
 use crate::plan::MemberPlan;
 
-pub use ottla_chaos_check::group::{self as check, Told, is_stable};
+pub use ottla_chaos_check::group::{self as check, MemberEvent, is_stable};
 
 /// The group of all members.
 pub const GROUP: &str = "readers";
@@ -34,7 +34,7 @@ pub const REBALANCE: Duration = Duration::from_secs(4);
 
 /// The history of all members, in the order of the run: the member's number, and its action or the response
 /// to it.
-pub type GroupHistory = Arc<Mutex<Vec<(usize, Told)>>>;
+pub type GroupHistory = Arc<Mutex<Vec<(usize, MemberEvent)>>>;
 
 /// Runs a group member until its node goes down.
 pub async fn member<E: Env>(
@@ -81,25 +81,25 @@ async fn run_member<E: Env>(
 ) {
     let env = client.env().clone();
     let traced = env.clone();
-    let note = |told: Told| {
-        if !matches!(told, Told::Read(..)) {
-            traced.trace(format_args!("{told:?}"));
+    let note = |event: MemberEvent| {
+        if !matches!(event, MemberEvent::Read(..)) {
+            traced.trace(format_args!("{event:?}"));
         }
-        history.lock().push((at, told));
+        history.lock().push((at, event));
     };
 
     let (changes, listening) = (history.clone(), env.clone());
     let listener = move |change: Change<'_>| {
-        let told = match change {
+        let event = match change {
             // The loop below records the assignment, together with its generation.
             Change::Assigned(_) => return,
-            Change::Revoked(partitions) => Told::GaveUp(partitions.clone()),
-            Change::Lost(_) => Told::Lost,
+            Change::Revoked(partitions) => MemberEvent::GaveUp(partitions.clone()),
+            Change::Lost(_) => MemberEvent::Lost,
         };
         if let Change::Revoked(partitions) | Change::Lost(partitions) = change {
             listening.remark(format_args!("member: gives up {} in a rebalance", in_words(partitions)));
         }
-        changes.lock().push((at, told));
+        changes.lock().push((at, event));
     };
     let has_pattern = plan.has_pattern && plan.protocol == Protocol::Consumer;
     let names = [topic];
@@ -146,7 +146,7 @@ async fn run_member<E: Env>(
         let is_joining = plan.cooperates && plan.protocol == Protocol::Classic && !consumer.is_in();
         if owned != owns && !is_joining {
             if !owns.1.is_empty() {
-                note(Told::Owns(owns.0, owns.1.clone()));
+                note(MemberEvent::Owns(owns.0, owns.1.clone()));
                 if let Some(notebook) = notebook.as_ref().filter(|_| consumer.is_in()) {
                     notebook.owns_as(&format!("m{at}"), consumer.membership().member);
                 }
@@ -155,7 +155,7 @@ async fn run_member<E: Env>(
             owned = owns;
         }
         for record in &records {
-            note(Told::Read((record.topic.to_string(), record.partition), record.offset));
+            note(MemberEvent::Read((record.topic.to_string(), record.partition), record.offset));
         }
         env.sleep(Duration::from_millis(env.random_u64() % plan.work_ms)).await;
         if records.is_empty() || !env.random_u64().is_multiple_of(plan.commits_one_in) {
@@ -168,9 +168,9 @@ async fn run_member<E: Env>(
         commits += 1;
         let places: Vec<String> =
             offsets.iter().map(|((topic, index), at)| format!("{topic}-{index} at {at}")).collect();
-        note(Told::Commits(commits, owned.0, offsets));
+        note(MemberEvent::Commits(commits, owned.0, offsets));
         if let Some(Ok(())) = maybe_dropped(&env, drops_commits, consumer.commit()).await {
-            note(Told::Committed(commits));
+            note(MemberEvent::Committed(commits));
             env.remark(format_args!(
                 "member: has committed {} in generation {}",
                 places.join(" and "),
@@ -190,5 +190,5 @@ fn in_words(partitions: &Partitions) -> String {
 /// Returns how many records the members received.
 pub(crate) fn read_of(history: &GroupHistory) -> u64 {
     let history = history.lock();
-    history.iter().filter(|(_, told)| matches!(told, Told::Read(..))).count() as u64
+    history.iter().filter(|(_, event)| matches!(event, MemberEvent::Read(..))).count() as u64
 }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use ottla_chaos_check::queue::{Ending, Letter, Owed, Place, Position};
+use ottla_chaos_check::queue::{DeadLetter, Ending, Place, Position, RequiredRecord};
 use ottla_client::{Client, ClientError, ErrorCode, consumer::ConsumerRecord};
 use ottla_core::collect::CollectTree;
 use ottla_sim::SimEnv;
@@ -97,7 +97,11 @@ async fn removed(client: &Client<SimEnv>, partition: i32) -> Result<i64, ClientE
 }
 
 /// Returns the records that no earlier leader can have withheld, or lacked after a compaction of its own.
-fn deliverable(records: &[ConsumerRecord], is_compacted: bool, is_read_committed: bool) -> Vec<Owed> {
+fn deliverable(
+    records: &[ConsumerRecord],
+    is_compacted: bool,
+    is_read_committed: bool,
+) -> Vec<RequiredRecord> {
     let last: BTreeMap<_, _> = records.iter().map(|record| (&record.key, record.offset)).collect_tree();
     let is_kept = |record: &ConsumerRecord| record.value.is_some() && last[&record.key] == record.offset;
     // The names of transactional producers begin with another letter.
@@ -106,20 +110,20 @@ fn deliverable(records: &[ConsumerRecord], is_compacted: bool, is_read_committed
         .iter()
         .filter(|record| !is_compacted || is_kept(record))
         .filter(|record| !is_compacted && !is_read_committed || is_plain(record))
-        .map(|record| Owed {
+        .map(|record| RequiredRecord {
             place: Place { partition: record.partition, offset: record.offset },
             digest: digest_of(record),
         })
         .collect()
 }
 
-fn letter(record: &ConsumerRecord) -> Result<Letter, String> {
+fn letter(record: &ConsumerRecord) -> Result<DeadLetter, String> {
     let field = |name: &str| header(record, &format!("__dlq.errors.{name}"));
     let place = || {
         Some(Place { partition: field("partition")?.parse().ok()?, offset: field("offset")?.parse().ok()? })
     };
     match place().filter(|_| (field("topic"), field("group")) == (Some(TOPIC), Some(GROUP))) {
-        Some(place) => Ok(Letter { place, contents: field("copied").map(|_| contents_of(record)) }),
+        Some(place) => Ok(DeadLetter { place, contents: field("copied").map(|_| contents_of(record)) }),
         None => Err(format!("WRONG LETTER: a dead letter has the headers {:?}", record.headers)),
     }
 }

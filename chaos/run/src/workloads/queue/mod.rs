@@ -37,7 +37,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 /// The state that the clients of a queue share with each other and with the run.
 #[derive(Default)]
-pub(crate) struct Board {
+pub(crate) struct QueueState {
     pub(crate) deliveries: Vec<Delivery>,
     /// When the operator first asked to retry or skip each blocked record.
     pub(crate) resolved: BTreeMap<Place, Duration>,
@@ -72,7 +72,7 @@ pub(crate) struct Queue {
     pub(crate) partitions: i32,
     /// The nodes that a fault cuts off from the other nodes, but not from clients.
     cut_nodes: BTreeSet<usize>,
-    board: Arc<Mutex<Board>>,
+    board: Arc<Mutex<QueueState>>,
 }
 
 impl Queue {
@@ -80,14 +80,14 @@ impl Queue {
         let jumps =
             plan.events.iter().filter(|e| matches!(e.fault, Fault::Jump { .. } | Fault::WrongClock { .. }));
         let delays_until = jumps.map(|e| Duration::from_millis(e.at_ms)).min().unwrap_or(Duration::MAX);
-        let board = Arc::new(Mutex::new(Board { delays_until, ..Board::default() }));
+        let board = Arc::new(Mutex::new(QueueState { delays_until, ..QueueState::default() }));
         let cut =
             |e: &Event| if let Fault::Cut { node: node @ 1.., .. } = e.fault { Some(node) } else { None };
         let cut_nodes = plan.events.iter().filter_map(cut).filter(|node| *node <= plan.nodes).collect();
         Some(Queue { plan: plan.queue?, partitions: plan.shared?.partitions, cut_nodes, board })
     }
 
-    pub(crate) fn board(&self) -> MutexGuard<'_, Board> {
+    pub(crate) fn board(&self) -> MutexGuard<'_, QueueState> {
         self.board.lock()
     }
 
@@ -97,7 +97,7 @@ impl Queue {
         self.until(env, |board| board.is_configured).await;
     }
 
-    async fn until(&self, env: &SimEnv, holds: impl Fn(&Board) -> bool) {
+    async fn until(&self, env: &SimEnv, holds: impl Fn(&QueueState) -> bool) {
         while !holds(&self.board()) {
             env.sleep(PAUSE).await;
         }

@@ -112,7 +112,7 @@ impl Writer {
                 self.group
             )),
             (Some(value), Some(true)) => self.register.apply(value),
-            (Some(value), None) => self.register.doubt(value),
+            (Some(value), None) => self.register.note_unknown(value),
             _ => {}
         }
         if let Some(is_committed) = outcome {
@@ -134,7 +134,7 @@ impl Writer {
             let offsets = self.next_offsets();
             match self.client.commit_for(&self.group, &offsets).await {
                 Ok(()) => self.register.apply(self.value),
-                Err(_) => self.register.doubt(self.value),
+                Err(_) => self.register.note_unknown(self.value),
             }
         }
     }

@@ -15,17 +15,17 @@ use crate::{
     workloads::{
         group::{
             self, GroupHistory,
-            check::{Kept, Losses, Seen},
+            check::{Losses, Seen, StoredGroup},
             generations::generations,
         },
         producers::Histories,
         read_back::ReadBack,
-        readers::{self, Allowed, Readings, Saw},
+        readers::{self, Allowed, Observation, Readings},
     },
 };
 
 /// The client histories of a simulated run or of a real cluster.
-pub(crate) struct Told<'a> {
+pub(crate) struct ClientHistories<'a> {
     pub(crate) histories: &'a Histories,
     pub(crate) group: &'a GroupHistory,
     pub(crate) readings: &'a Readings,
@@ -71,7 +71,7 @@ impl Leaderships for Plan {
 
 /// The result of the final comparison.
 #[derive(Default)]
-pub(crate) struct Judgement {
+pub(crate) struct Comparison {
     pub(crate) violations: Vec<Violation>,
     pub(crate) seen: Seen,
     pub(crate) relaxed: Vec<Relaxed>,
@@ -111,57 +111,65 @@ fn check_around_expiry(
     plan: &Plan,
     history: &mut ClientHistory,
     contents: &Contents,
-    judgement: &mut Judgement,
+    comparison: &mut Comparison,
 ) {
     let excused = sent_while_forgotten(plan, history);
     if !history.idempotent || excused.is_empty() {
         return;
     }
     history.idempotent = false;
-    judgement.relaxed.push(Relaxed::IdleProducer);
+    comparison.relaxed.push(Relaxed::IdleProducer);
     let stored = contents.get(&history.partition).into_iter().flatten();
     let others = stored.filter(|(_, value)| !excused.contains(value)).cloned().collect();
     let mut misplaced = Misplaced::default();
     misplaced.count(history, &[(history.partition, others)].into());
-    judgement.violations.extend(
+    comparison.violations.extend(
         misplaced.first.map(|first| first.reworded(|first| format!("REPEATED or REORDERED: {first}"))),
     );
 }
 
 /// Checks the clients' histories against the final contents of the cluster.
-pub(crate) fn judge(plan: &Plan, told: &Told<'_>, read: &ReadBack, leaders: &dyn Leaderships) -> Judgement {
-    let mut judgement = Judgement::default();
+pub(crate) fn compare(
+    plan: &Plan,
+    observed: &ClientHistories<'_>,
+    read: &ReadBack,
+    leaders: &dyn Leaderships,
+) -> Comparison {
+    let mut comparison = Comparison::default();
     let is_promise = plan.oracle == Oracle::Promise;
-    let kept = Kept { committed: read.committed.clone(), generations: generations(&read.group_log) };
+    let kept = StoredGroup { committed: read.committed.clone(), generations: generations(&read.group_log) };
     let losses = if is_promise { leaders.group_losses() } else { Losses::default() };
-    match group::check::check(&told.group.lock(), &kept, &plan.members, losses) {
-        Ok(seen) => judgement.seen = seen,
-        Err(violation) => judgement.violations.push(violation.about(Subject::Group(group::GROUP.to_owned()))),
+    match group::check::check(&observed.group.lock(), &kept, &plan.members, losses) {
+        Ok(seen) => comparison.seen = seen,
+        Err(violation) => {
+            comparison.violations.push(violation.about(Subject::Group(group::GROUP.to_owned())))
+        }
     }
-    let mut clients: Vec<_> = told.histories.iter().map(|history| history.lock().clone()).collect();
+    let mut clients: Vec<_> = observed.histories.iter().map(|history| history.lock().clone()).collect();
     for (history, client) in clients.iter_mut().zip(&plan.clients).filter(|_| is_promise) {
-        relax_acknowledgements(plan, client.acks, leaders, history, &mut judgement.relaxed);
-        check_around_expiry(plan, history, &read.contents, &mut judgement);
+        relax_acknowledgements(plan, client.acks, leaders, history, &mut comparison.relaxed);
+        check_around_expiry(plan, history, &read.contents, &mut comparison);
     }
     // An unreadable partition is not known to have lost anything.
     clients.retain(|client| read.contents.contains_key(&client.partition));
     let removed = Removed {
         anywhere: 0 < plan.retained_bytes + plan.retained_ms,
-        below: told.trimmed.clone(),
-        young: told.young.clone(),
+        below: observed.trimmed.clone(),
+        young: observed.young.clone(),
     };
-    judgement.violations.extend(check(&clients, &read.contents, &removed));
+    comparison.violations.extend(check(&clients, &read.contents, &removed));
     for partition in 0..plan.partitions {
-        let of_partition = |reading: &Mutex<Vec<Saw>>| {
-            let is_own = |(Saw::Record(of, ..) | Saw::End(of, _)): &&Saw| *of == partition;
+        let of_partition = |reading: &Mutex<Vec<Observation>>| {
+            let is_own =
+                |(Observation::Record(of, ..) | Observation::End(of, _)): &&Observation| *of == partition;
             reading.lock().iter().filter(is_own).cloned().collect()
         };
-        let readings: Vec<_> = told.readings.iter().map(of_partition).collect();
+        let readings: Vec<_> = observed.readings.iter().map(of_partition).collect();
         let allowed = Allowed {
             removed: removed.anywhere || removed.below.contains_key(&partition),
             lost: is_promise && leaders.was_unclean(partition),
         };
-        judgement.violations.extend(readers::check(&readings, &read.contents, allowed));
+        comparison.violations.extend(readers::check(&readings, &read.contents, allowed));
     }
-    judgement
+    comparison
 }
