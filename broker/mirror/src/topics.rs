@@ -25,8 +25,6 @@ use crate::{
     settings_sync::copy_config,
 };
 
-/// MirrorMaker's default replication factor for copies.
-const COPY_REPLICAS: i16 = 2;
 pub(crate) const TIMESTAMP_TYPE: &str = "message.timestamp.type";
 const APPEND_TIME: &str = "LogAppendTime";
 const RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -229,7 +227,6 @@ async fn prepare<E: Env>(
     let prepared = if present == 0 {
         let configs = flow.source.topic_configs(name).await.map_err(|e| flow.at_source(&e))?;
         let mut topic = NewTopic::new(partitions, flow.config().factors.topics);
-        topic.default_replicas_max = COPY_REPLICAS;
         topic.configs.extend(copied_configs(flow.config(), &configs));
         flow.target.create_topic_if_absent(copy, &topic).await
     } else {

@@ -8,6 +8,7 @@ use crate::{Client, ClientError, check};
 
 /// How long a broker may take to learn of a new topic.
 const PROPAGATION_MAX: Duration = Duration::from_secs(3);
+const DEFAULT_REPLICAS_MAX: i16 = 3;
 
 /// How a topic is created if it is missing.
 #[derive(Clone, Debug)]
@@ -15,11 +16,8 @@ const PROPAGATION_MAX: Duration = Duration::from_secs(3);
 pub struct NewTopic {
     /// The number of partitions, or -1 for the broker's default.
     pub partitions: i32,
-    /// The number of replicas, or -1 for the broker's default. Without one, each broker gets a replica, up to
-    /// [`default_replicas_max`](Self::default_replicas_max).
+    /// The number of replicas, or -1 for the broker's default. Without one, each broker gets a replica, up to three.
     pub replication_factor: Option<i16>,
-    /// Default: 3.
-    pub default_replicas_max: i16,
     /// The topic's configuration.
     pub configs: BTreeMap<String, String>,
 }
@@ -27,7 +25,7 @@ pub struct NewTopic {
 impl NewTopic {
     /// A topic with the broker's default configuration.
     pub fn new(partitions: i32, replication_factor: Option<i16>) -> NewTopic {
-        NewTopic { partitions, replication_factor, default_replicas_max: 3, configs: BTreeMap::new() }
+        NewTopic { partitions, replication_factor, configs: BTreeMap::new() }
     }
 
     /// Adds the configuration of a topic that holds state, except for the settings that are given already. Its segments are
@@ -59,7 +57,7 @@ impl<E: Env> Client<E> {
                     Err(ClientError::Unsupported(_)) => self.describe_topics(Some(&[])).await?.brokers.len(),
                     cluster => cluster?.brokers.len(),
                 };
-                i16::try_from(brokers).unwrap_or(i16::MAX).min(topic.default_replicas_max).max(1)
+                i16::try_from(brokers).unwrap_or(i16::MAX).clamp(1, DEFAULT_REPLICAS_MAX)
             }
         };
         match self.create_topic(name, topic.partitions, factor, &Vec::from_iter(topic.configs.clone())).await

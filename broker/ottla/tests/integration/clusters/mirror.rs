@@ -2,7 +2,7 @@
 
 use std::process::Stdio;
 
-use ottla_harness::{Node, get, port, program, refused};
+use ottla_harness::{Node, cluster::Cluster, get, port, program, refused, tool, wait_for};
 
 use super::Broker;
 
@@ -157,4 +157,26 @@ fn the_way_back_from_a_link_copies_what_was_written_since_even_after_late_writes
     let _mirror = pair.start(&["--http", ""]);
     old.has("exact", "a b c d e f");
     old.has("late", "a b c straggler straggler d e f");
+}
+
+#[test]
+fn a_copy_gets_three_replicas_by_default() {
+    let (source, target) = (Broker::start(), Cluster::start(&[]));
+    source.produce("orders", "a1");
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let text = format!(
+        "clusters = A, B\nA.bootstrap.servers = {}\nB.bootstrap.servers = {}\nA->B.enabled = true\n",
+        source.address(),
+        target.bootstrap()
+    );
+    std::fs::write(&file, text).unwrap();
+    let mut command = std::process::Command::new(program());
+    command.arg("mirror").arg(file.path()).args(["--http", ""]);
+    let _mirror = Node::of(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
+    let described: serde_json::Value = wait_for("the copy", || {
+        let output =
+            tool(target.ports[0].0, &["topic", "describe", "A.orders", "-o", "json"]).output().unwrap();
+        output.status.success().then(|| serde_json::from_slice(&output.stdout).unwrap())
+    });
+    assert_eq!(described["partitions"][0]["replicas"].as_array().map(Vec::len), Some(3), "{described}");
 }
