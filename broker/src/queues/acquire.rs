@@ -175,9 +175,7 @@ impl<E: Env> Queue<E> {
         };
         active.decoded.drop_below(active.machine.start());
         let mut reader = Reader::new(self, bounds, due_times, &mut active.decoded);
-        if let Some(ahead) = active.read_ahead.take() {
-            reader.resume(ahead, from);
-        }
+        reader.resume(active.read_ahead.take());
         let Demand { session, mut mode, batch_size, mut records_max, .. } = *demand;
         if let Some(share) = active.machine.fair_share(&session.member, waiters, end) {
             (mode, records_max) = (AcquireMode::RecordLimit, records_max.min(share));

@@ -106,17 +106,16 @@ impl Decoded {
             indexes.map(|indexes| &self.plain[self.start_of(indexes.start)..self.start_of(indexes.end)]);
         let bytes = HEADER_BYTES + runs.clone().map(<[u8]>::len).sum::<usize>();
         let saves_much = 2 * bytes <= self.stored.len();
-        (count > 0 && saves_much)
-            .then(|| with_plain_records(&self.stored, &Vec::from_iter(runs).concat(), count as i32))
+        (count > 0 && saves_much).then(|| with_plain_records(&self.stored, runs, count as i32))
     }
 }
 
-/// The batches that a queue has used last.
+/// The batches that a queue has decoded last.
 pub(super) struct DecodedCache {
-    /// By last offset, each with the time of its last use.
+    /// By last offset, each with the number of its insertion.
     batches: BTreeMap<Offset, (u64, Arc<Decoded>)>,
-    by_use: BTreeMap<u64, Offset>,
-    uses: u64,
+    by_age: BTreeMap<u64, Offset>,
+    insertions: u64,
     bytes: usize,
     /// The bytes in the caches of all queues.
     total: Arc<AtomicUsize>,
@@ -126,21 +125,17 @@ impl DecodedCache {
     pub(super) fn new(total: &Arc<AtomicUsize>) -> DecodedCache {
         DecodedCache {
             batches: BTreeMap::new(),
-            by_use: BTreeMap::new(),
-            uses: 0,
+            by_age: BTreeMap::new(),
+            insertions: 0,
             bytes: 0,
             total: total.clone(),
         }
     }
 
     /// Returns the batch that contains `offset`. Committed batches stay valid within a queue's leader epoch.
-    pub(super) fn get(&mut self, offset: Offset) -> Option<Arc<Decoded>> {
-        let found = self.batches.range_mut(offset..).next();
-        let (&last, (used, batch)) = found.filter(|(_, (_, batch))| batch.view().base_offset() <= offset)?;
-        self.uses += 1;
-        self.by_use.remove(&std::mem::replace(used, self.uses));
-        self.by_use.insert(self.uses, last);
-        Some(batch.clone())
+    pub(super) fn get(&self, offset: Offset) -> Option<&Arc<Decoded>> {
+        let (_, (_, batch)) = self.batches.range(offset..).next()?;
+        (batch.view().base_offset() <= offset).then_some(batch)
     }
 
     pub(super) fn insert(&mut self, last: Offset, batch: &Arc<Decoded>) {
@@ -148,16 +143,16 @@ impl DecodedCache {
         let fits_broker =
             |total: &AtomicUsize| total.load(Relaxed) + batch.bytes() <= DECODED_TOTAL_MAX_BYTES;
         while (self.bytes + batch.bytes() > DECODED_MAX_BYTES || !fits_broker(&self.total))
-            && let Some((_, oldest)) = self.by_use.first_key_value()
+            && let Some((_, oldest)) = self.by_age.first_key_value()
         {
             self.remove(*oldest);
         }
         if fits_broker(&self.total) {
-            self.uses += 1;
+            self.insertions += 1;
             self.bytes += batch.bytes();
             self.total.fetch_add(batch.bytes(), Relaxed);
-            self.by_use.insert(self.uses, last);
-            self.batches.insert(last, (self.uses, batch.clone()));
+            self.by_age.insert(self.insertions, last);
+            self.batches.insert(last, (self.insertions, batch.clone()));
         }
     }
 
@@ -173,8 +168,8 @@ impl DecodedCache {
     }
 
     fn remove(&mut self, last: Offset) {
-        if let Some((used, batch)) = self.batches.remove(&last) {
-            self.by_use.remove(&used);
+        if let Some((insertion, batch)) = self.batches.remove(&last) {
+            self.by_age.remove(&insertion);
             self.bytes -= batch.bytes();
             self.total.fetch_sub(batch.bytes(), Relaxed);
         }

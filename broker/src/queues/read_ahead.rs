@@ -1,6 +1,6 @@
 //! The batches that one acquisition leaves for the next.
 
-use std::ops::Range;
+use std::ops::{Range, RangeInclusive};
 
 use bytes::Bytes;
 use ottla_core::{record::BatchView, share::partition::Contents, types::Offset};
@@ -38,4 +38,10 @@ pub(super) struct ReadAhead {
     pub(super) bytes: Bytes,
     pub(super) found: Vec<Found>,
     pub(super) is_stable: bool,
+}
+
+impl ReadAhead {
+    pub(super) fn offsets(&self) -> RangeInclusive<Offset> {
+        self.found[0].first..=self.found[self.found.len() - 1].last
+    }
 }

@@ -78,6 +78,8 @@ pub(super) struct Reader<'a, E: Env> {
     decoded_bytes: usize,
     /// How many of `reads` have come from the cache.
     cached_reads: usize,
+    /// What an earlier acquisition has left, until this one gets to it.
+    ahead: Option<ReadAhead>,
     pub(super) obstacle: Option<Obstacle>,
 }
 
@@ -101,27 +103,35 @@ impl<'a, E: Env> Reader<'a, E> {
             cache,
             decoded_bytes: 0,
             cached_reads: 0,
+            ahead: None,
             obstacle: None,
         }
     }
 
-    /// Begins with the batches that the last acquisition has left, if they include `from`.
-    pub(super) fn resume(&mut self, ahead: ReadAhead, from: Offset) {
-        if ahead.is_stable == self.bounds.is_stable
-            && (ahead.found[0].first..=ahead.found[ahead.found.len() - 1].last).contains(&from)
-        {
-            self.reads.push(Records::Remote(ahead.bytes));
-            self.found = ahead.found;
-        }
+    /// Takes the batches that an earlier acquisition has left. They save a read if this one gets to them.
+    pub(super) fn resume(&mut self, ahead: Option<ReadAhead>) {
+        self.ahead = ahead.filter(|ahead| ahead.is_stable == self.bounds.is_stable);
     }
 
-    /// Returns the last read, if it is small and has offsets from `next` on.
+    /// Adds the batches that were left from `offset` on to `found`, if they include it. Returns whether they do.
+    fn read_ahead(&mut self, offset: Offset) -> bool {
+        let Some(ahead) = self.ahead.take_if(|ahead| ahead.offsets().contains(&offset)) else { return false };
+        let later = ahead.found.into_iter().skip_while(|batch| batch.last < offset);
+        self.found.extend(later.map(|batch| Found { read: self.reads.len(), ..batch }));
+        self.reads.push(Records::Remote(ahead.bytes));
+        true
+    }
+
+    /// Returns a small read with offsets from `next` on: the one that was left and not reached, or else the last.
     pub(super) fn take_ahead(&mut self, next: Offset) -> Option<ReadAhead> {
+        if let Some(ahead) = self.ahead.take_if(|ahead| *ahead.offsets().end() >= next) {
+            return Some(ahead);
+        }
         let Some(Records::Remote(bytes)) = self.reads.pop().filter(|_| self.reads_ahead()) else {
             return None;
         };
         let mut found = std::mem::take(&mut self.found);
-        found.retain_mut(|batch| std::mem::take(&mut batch.read) == self.reads.len());
+        found.retain(|batch| batch.read == self.reads.len());
         (found.last()?.last >= next && bytes.len() as u64 <= READ_AHEAD_BYTES).then_some(ReadAhead {
             bytes,
             found,
@@ -157,6 +167,7 @@ impl<'a, E: Env> Reader<'a, E> {
         self.passed += self.found[self.passed..].partition_point(|batch| batch.last < offset);
         if self.passed == self.found.len()
             && self.found.len() < HEADERS_MAX
+            && !self.read_ahead(offset)
             && !self.read_cached(offset)
             && self.reads.len() - self.cached_reads < READS_MAX
         {
@@ -220,9 +231,9 @@ impl<'a, E: Env> Reader<'a, E> {
     }
 
     /// Returns the batch with this index in `found`, if the cache has it. Compaction may have rewritten it since.
-    fn cached(&mut self, index: usize) -> Option<Arc<Decoded>> {
+    fn cached(&self, index: usize) -> Option<Arc<Decoded>> {
         let Found { last, crc, .. } = self.found[index];
-        self.cache.get(last).filter(|batch| batch.view().crc() == crc)
+        self.cache.get(last).filter(|batch| batch.view().crc() == crc).cloned()
     }
 
     /// Reads the records of the batch with this index in `found`, and adds them to the cache.

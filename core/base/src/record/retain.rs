@@ -87,11 +87,15 @@ pub fn retain(
 ///
 /// # Panics
 /// `header` is too short.
-pub fn with_plain_records(header: &[u8], plain: &[u8], count: i32) -> Bytes {
+pub fn with_plain_records<'a>(
+    header: &[u8],
+    plain: impl Iterator<Item = &'a [u8]> + Clone,
+    count: i32,
+) -> Bytes {
     let view = BatchView::new(header).expect("it is a header");
     let attributes = view.attributes() & !attributes::CODEC;
     let (base_timestamp, max_timestamp) = (view.base_timestamp(), view.max_timestamp());
-    rebuild(header, plain, Header { attributes, base_timestamp, max_timestamp, count })
+    rebuild_from_parts(header, plain, Header { attributes, base_timestamp, max_timestamp, count })
 }
 
 fn is_tombstone(record: &Record<'_>) -> bool {
@@ -249,9 +253,17 @@ struct Header {
 }
 
 fn rebuild(batch: &[u8], payload: &[u8], header: Header) -> Bytes {
-    let mut out = Vec::with_capacity(HEADER_BYTES + payload.len());
+    rebuild_from_parts(batch, std::iter::once(payload), header)
+}
+
+fn rebuild_from_parts<'a>(
+    batch: &[u8],
+    payload: impl Iterator<Item = &'a [u8]> + Clone,
+    header: Header,
+) -> Bytes {
+    let mut out = Vec::with_capacity(HEADER_BYTES + payload.clone().map(<[u8]>::len).sum::<usize>());
     out.extend_from_slice(&batch[..HEADER_BYTES]);
-    out.extend_from_slice(payload);
+    payload.for_each(|part| out.extend_from_slice(part));
     let length = (out.len() - LENGTH_OVERHEAD_BYTES) as i32;
     out[8..12].copy_from_slice(&length.to_be_bytes());
     out[21..23].copy_from_slice(&header.attributes.to_be_bytes());

@@ -26,8 +26,8 @@ const SHARED_PERCENT: usize = 85;
 pub(super) struct KeyOrder {
     /// The keys of all unfinished records below this offset are known.
     scanned_to: Offset,
-    keys: BTreeMap<Offset, u64>,
-    by_key: BTreeSet<(u64, Offset)>,
+    records: BTreeMap<Offset, Link>,
+    last_of_key: BTreeMap<u64, Offset>,
     /// The records that are not the first of their key.
     waiting: BTreeSet<Offset>,
     /// Offsets that are finished once their write is stored, in the order of the writes.
@@ -38,6 +38,14 @@ pub(super) struct KeyOrder {
     is_at_barrier: bool,
     /// The window was full, and most of its records have waited for their keys ever since.
     are_keys_scarce: bool,
+}
+
+/// A record's place in the list of the unfinished records with its key.
+#[derive(Clone, Copy, Debug, Hash)]
+struct Link {
+    key: u64,
+    previous: Option<Offset>,
+    next: Option<Offset>,
 }
 
 impl KeyOrder {
@@ -51,7 +59,7 @@ impl KeyOrder {
     }
 
     pub(super) fn records(&self) -> usize {
-        self.keys.len()
+        self.records.len()
     }
 
     pub(super) fn waiting_records(&self) -> usize {
@@ -59,7 +67,7 @@ impl KeyOrder {
     }
 
     pub(super) fn is_full(&self) -> bool {
-        self.keys.len() >= ORDERED_RECORDS_MAX
+        self.records.len() >= ORDERED_RECORDS_MAX
     }
 
     /// The write that must be stored before a delivery is sent. A record that was removed from this replica may have had any
@@ -123,7 +131,7 @@ impl KeyOrder {
                     return batch.last + 1;
                 }
                 self.is_at_barrier = true;
-                if !self.keys.is_empty() {
+                if !self.records.is_empty() {
                     return from;
                 }
                 self.insert(from, 0);
@@ -135,16 +143,30 @@ impl KeyOrder {
     }
 
     fn insert(&mut self, offset: Offset, key: u64) {
-        if self.first_of(key).is_some() {
+        let previous = self.last_of_key.insert(key, offset);
+        if let Some(previous) = previous {
+            self.link(previous).next = Some(offset);
             self.waiting.insert(offset);
         }
-        self.keys.insert(offset, key);
-        self.by_key.insert((key, offset));
+        self.records.insert(offset, Link { key, previous, next: None });
     }
 
-    fn first_of(&self, key: u64) -> Option<Offset> {
-        let (found, offset) = self.by_key.range((key, Offset(i64::MIN))..).next()?;
-        (*found == key).then_some(*offset)
+    /// Removes the first record in `offsets` from its key's list.
+    fn remove_first(&mut self, offsets: Range<Offset>) -> Option<(Offset, Link)> {
+        let (offset, link) = self.records.extract_if(offsets, |_, _| true).next()?;
+        if let Some(previous) = link.previous {
+            self.link(previous).next = link.next;
+        }
+        match (link.previous, link.next) {
+            (previous, Some(next)) => self.link(next).previous = previous,
+            (Some(previous), None) => _ = self.last_of_key.insert(link.key, previous),
+            (None, None) => _ = self.last_of_key.remove(&link.key),
+        }
+        Some((offset, link))
+    }
+
+    fn link(&mut self, offset: Offset) -> &mut Link {
+        self.records.get_mut(&offset).expect("a key's list has only known records")
     }
 
     /// The first of `offsets` that waits for its key.
@@ -173,28 +195,29 @@ impl KeyOrder {
 
     /// Forgets the records that are finished up to `write`, and makes the next record of each of their keys available.
     pub(super) fn write_stored(&mut self, window: &mut Window, write: WriteId) {
-        while let Some((_, offsets)) = self.finishing.pop_front_if(|(finishes, _)| *finishes <= write) {
-            while let Some((&offset, &key)) = self.keys.range(offsets.clone()).next() {
-                self.keys.remove(&offset);
-                self.by_key.remove(&(key, offset));
-                // A record that was waiting itself has not held its key.
-                if !self.waiting.remove(&offset)
-                    && let Some(next) = self.first_of(key)
-                {
+        while let Some((_, mut offsets)) = self.finishing.pop_front_if(|(finishes, _)| *finishes <= write) {
+            while !offsets.is_empty()
+                && let Some((offset, link)) = self.remove_first(offsets.clone())
+            {
+                offsets.start = offset + 1;
+                if link.previous.is_some() {
+                    // A record that was waiting itself has not held its key.
+                    self.waiting.remove(&offset);
+                } else if let Some(next) = link.next {
                     self.waiting.remove(&next);
                     planted!("share/order-forgets-next-record", continue;);
                     window.end_key_wait(next);
                 }
             }
         }
-        self.is_at_barrier &= !self.keys.is_empty();
-        self.are_keys_scarce &= 2 * self.waiting.len() > self.keys.len();
+        self.is_at_barrier &= !self.records.is_empty();
+        self.are_keys_scarce &= 2 * self.waiting.len() > self.records.len();
     }
 
     /// How many records a fetch should get with so many members, if the keys that are known are all that can be reached.
     pub(super) fn fair_share(&self, log_end: Offset, members: usize) -> Option<usize> {
         let is_exhausted = self.scanned_to >= log_end || self.are_keys_scarce;
-        let keys = self.keys.len() - self.waiting.len();
+        let keys = self.last_of_key.len();
         (is_exhausted && !self.waiting.is_empty() && members > 1)
             .then(|| (keys * SHARED_PERCENT / 100 / (FETCHES_PER_MEMBER * members)).max(1))
     }

@@ -1,12 +1,14 @@
 //! Chooses what a fetch does with the batches that were read. It changes no record: the result is a list of steps.
 
+use std::iter::Peekable;
+
 use super::fetch::FetchRules;
 use super::{
     admission::Admission,
     fetch::{AcquireMode, Contents, Fetch, INVALID_DUE_TIME, LogBatch},
     narrowing::Narrowing,
     order::KeyOrder,
-    range::{Bundle, State},
+    range::{Bundle, Range, State},
     window::Window,
 };
 use crate::{
@@ -58,8 +60,12 @@ struct Piece {
     lockable: i64,
 }
 
+type ReadyRanges<'a> = Box<dyn Iterator<Item = (Offset, &'a Range)> + 'a>;
+
 pub(super) struct Selection<'a> {
     window: &'a Window,
+    /// The ready ranges that the cursor has not passed.
+    ready: Peekable<ReadyRanges<'a>>,
     /// It learns the keys of the batches that are read.
     order: Option<&'a mut KeyOrder>,
     fetch: &'a Fetch<'a>,
@@ -90,8 +96,10 @@ impl<'a> Selection<'a> {
         assert!(fetch.from <= window.end(), "QUEUE-1");
         let admission = Admission::new(window, config);
         let cursor = fetch.from.max(window.start());
+        let ready: ReadyRanges<'a> = Box::new(window.ready_from(cursor));
         Selection {
             window,
+            ready: ready.peekable(),
             order,
             fetch,
             wall,
@@ -164,8 +172,9 @@ impl<'a> Selection<'a> {
     }
 
     /// Returns the next offsets that can be acquired, if the bounds allow any.
-    fn next_piece(&self) -> Option<Piece> {
-        let Some((first, range)) = self.window.ready_from(self.cursor).next() else {
+    fn next_piece(&mut self) -> Option<Piece> {
+        while self.ready.next_if(|(_, range)| range.end <= self.cursor).is_some() {}
+        let Some(&(first, range)) = self.ready.peek() else {
             let (first, lockable) = (self.cursor.max(self.window.end()), self.admission.ranges_and_locks);
             let end = Offset(i64::MAX);
             let piece = Piece { first, end, delivery_count: 0, bundle: None, delayed: None, lockable };

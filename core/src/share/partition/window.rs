@@ -100,19 +100,38 @@ impl Window {
         assert!(first <= self.end, "QUEUE-1");
         assert!(first < range.end, "QUEUE-1");
         let end = range.end;
+        // Most changes are to one whole range. One search then finds it and both of its neighbours.
+        let mut near = self.ranges.range_mut(..=end).rev().peekable();
+        let right = near.next_if(|(at, _)| **at == end);
+        let (mut joins_left, mut joins_right) = (true, true);
+        if let Some((_, old)) = near.next_if(|(at, old)| **at == first && old.end == end) {
+            assert!(old.state != State::Finished, "QUEUE-3");
+            joins_left = near.next().is_some_and(|(_, left)| left.joined_state(&range).is_some());
+            joins_right = right.is_some_and(|(_, right)| range.joined_state(right).is_some());
+            self.index.change(first, old, |old| *old = range);
+        } else {
+            self.overwrite(first, range);
+        }
+        if joins_right {
+            self.join(end);
+        }
+        if joins_left {
+            self.join(first);
+        }
+        self.changes += usize::from(self.ranges.len() > UNPACKED_RANGES_MAX);
+    }
+
+    fn overwrite(&mut self, first: Offset, range: Range) {
         self.split(first);
-        self.split(end);
+        self.split(range.end);
         let mut next = first;
-        while next < end.min(self.end) {
+        while next < range.end.min(self.end) {
             let old = self.remove(next);
             assert!(old.state != State::Finished, "QUEUE-3");
             next = old.end;
         }
-        self.end = self.end.max(end);
+        self.end = self.end.max(range.end);
         self.insert(first, range);
-        self.join(end);
-        self.join(first);
-        self.changes += usize::from(self.ranges.len() > UNPACKED_RANGES_MAX);
     }
 
     /// Makes the record at `offset` available, if it waits for its key.
@@ -204,24 +223,24 @@ impl Window {
 
     /// Makes sure that no range has offsets on both sides of `at`.
     fn split(&mut self, at: Offset) {
-        let first = self.floor(at);
-        if first < at {
-            let range = self.remove(first);
-            self.insert(first, Range { end: at, ..range.clone() });
-            self.insert(at, range);
+        if let Some((&first, left)) = self.ranges.range_mut(..at).next_back()
+            && at < left.end
+        {
+            let right = left.clone();
+            self.index.change(first, left, |left| left.end = at);
+            self.insert(at, right);
         }
     }
 
     /// Joins the range that begins at `at` to the one before it, if they are alike.
     fn join(&mut self, at: Offset) {
-        if at <= self.start || self.end <= at {
-            return;
-        }
-        let (first, left) = self.at(at + -1);
-        if let Some(state) = left.joined_state(self.at(at).1) {
-            self.remove(first);
-            let right = self.remove(at);
-            self.insert(first, Range { state, ..right });
+        let mut near = self.ranges.range_mut(..=at).rev();
+        if let Some((_, right)) = near.next().filter(|(first, _)| **first == at)
+            && let Some((&first, left)) = near.next()
+            && let Some(state) = left.joined_state(right)
+        {
+            self.index.change(first, left, |left| (left.end, left.state) = (right.end, state));
+            self.remove(at);
         }
     }
 
@@ -238,6 +257,13 @@ impl Window {
 }
 
 impl Index {
+    /// Changes a range of the window in place.
+    fn change(&mut self, first: Offset, range: &mut Range, change: impl FnOnce(&mut Range)) {
+        self.update(first, range, false);
+        change(range);
+        self.update(first, range, true);
+    }
+
     /// Adds a range to the index, or removes it.
     fn update(&mut self, first: Offset, range: &Range, is_added: bool) {
         let sign = if is_added { 1 } else { -1 };

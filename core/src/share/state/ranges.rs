@@ -79,6 +79,20 @@ impl StateRanges {
     /// Gives each offset of `batch` the state with the higher rank.
     pub(crate) fn merge(&mut self, batch: StateBatch) {
         let end = batch.last + 1;
+        let mut near = self.0.range(..=end).rev().peekable();
+        let touches_right = near.next_if(|(first, _)| **first == end).is_some();
+        let left_end = near.next().map(|(_, left)| left.last + 1);
+        // Most batches overlap no range.
+        if left_end <= Some(batch.first) {
+            self.0.insert(batch.first, batch);
+            if left_end == Some(batch.first) {
+                self.join(batch.first);
+            }
+            if touches_right {
+                self.join(end);
+            }
+            return;
+        }
         self.split(batch.first);
         self.split(end);
         let mut first = batch.first;
@@ -126,8 +140,9 @@ impl StateRanges {
     /// Joins the range that begins at `at` to the one before it, if they are alike.
     fn join(&mut self, at: Offset) {
         let is_crowded = EXACT_RANGES_MAX < self.0.len();
-        let Some(right) = self.0.get(&at).copied() else { return };
-        let Some((_, left)) = self.0.range_mut(..at).next_back() else { return };
+        let mut near = self.0.range_mut(..=at).rev();
+        let Some((_, right)) = near.next().filter(|(first, _)| **first == at) else { return };
+        let Some((_, left)) = near.next() else { return };
         let are_finished = left.state.is_finished() && right.state.is_finished();
         if left.last + 1 == at && (left.rank() == right.rank() || is_crowded && are_finished) {
             left.last = right.last;
