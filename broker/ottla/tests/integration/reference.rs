@@ -116,8 +116,14 @@ fn files_of_the_chart() {
     assert_file("broker/chart/files/settings.txt", &String::from_iter(names));
 }
 
-/// Adds the help of a command and of all below it. Options that all commands share stand only at the top.
-fn describe(words: &[&str], page: &mut String) {
+/// Options that stand only at the top of the page of commands.
+const SHARED_OPTIONS: [&str; 6] =
+    ["--output", "--log-format", "--bootstrap", "--profile", "--command-config", "--help"];
+/// Options that most subcommands of a command have, and that stand only at the first of them.
+const GROUP_OPTIONS: [(&str, &str); 2] = [("connect", "--url"), ("schema", "--registry")];
+
+/// Adds the help of a command and of all below it. `shown` has the group options that are on the page already.
+fn describe(words: &[&str], shown: &mut BTreeSet<(&str, &str)>, page: &mut String) {
     // `ottla chaos --help` is the help of another program, which may not be built.
     let arguments = if words == ["chaos"] { vec!["help", "chaos"] } else { [words, &["--help"]].concat() };
     let help = run(std::process::Command::new(program()).args(arguments).env_clear(), "");
@@ -126,8 +132,10 @@ fn describe(words: &[&str], page: &mut String) {
     let own = usage.lines().filter(|line| !line.trim().is_empty()).filter(|line| {
         if !line.starts_with("        ") {
             let flag = line.split_whitespace().find(|word| word.starts_with("--")).unwrap_or_default();
-            is_shared = !words.is_empty()
-                && ["--output", "--log-format", "--profile", "--command-config", "--help"].contains(&flag);
+            let of_group =
+                GROUP_OPTIONS.into_iter().find(|option| words.len() > 1 && *option == (words[0], flag));
+            is_shared = !words.is_empty() && SHARED_OPTIONS.contains(&flag)
+                || of_group.is_some_and(|option| !shown.insert(option));
         }
         !is_shared
     });
@@ -141,16 +149,18 @@ fn describe(words: &[&str], page: &mut String) {
     for command in
         listed.filter_map(|line| line.split_whitespace().next()).filter(|command| *command != "help")
     {
-        describe(&[words, &[command]].concat(), page);
+        describe(&[words, &[command]].concat(), shown, page);
     }
 }
 
 #[test]
 fn commands() {
     let mut page = String::from(
-        "# Commands\n\nThe `--help` of every command. [The command line](../guides/command-line.md) is the introduction.\n",
+        "# Commands\n\nThe `--help` of every command. [The command line](../guides/command-line.md) is the introduction.\n\n\
+         The options of `ottla` itself apply to all commands. `--bootstrap` defaults to `OTTLA_BOOTSTRAP` or `127.0.0.1:9092`.\n\
+         The subcommands of `ottla connect` share `--url`, and those of `ottla schema` share `--registry`.\n",
     );
-    describe(&[], &mut page);
+    describe(&[], &mut BTreeSet::new(), &mut page);
     assert_generated("commands.md", &page);
 }
 
@@ -267,16 +277,31 @@ fn connectors() {
             ))
         );
     }
+    let mut listed: Vec<(String, Vec<Json>)> = Vec::new();
     for plugin in ask("") {
         let (class, kind) = (plugin["class"].as_str().unwrap(), plugin["type"].as_str().unwrap());
-        if !class.ends_with("$Key") {
-            let settings = Vec::from_iter(
-                ask(class).into_iter().filter(|setting| !source.contains(setting) && !sink.contains(setting)),
-            );
-            let for_keys = if class.ends_with("$Value") { ", or `$Key` for keys" } else { "" };
-            let name = class.rsplit('.').next().unwrap().trim_end_matches("$Value");
-            page += &format!("\n## {name}\n\nThe {kind} `{class}`{for_keys}.\n\n{}", table(&settings));
+        if class.ends_with("$Key") {
+            continue;
         }
+        let mut settings = ask(class);
+        settings.retain(|setting| !source.contains(setting) && !sink.contains(setting));
+        let for_keys = if class.ends_with("$Value") { ", or `$Key` for keys" } else { "" };
+        let name = class.rsplit('.').next().unwrap().trim_end_matches("$Value");
+        page += &format!("\n## {name}\n\nThe {kind} `{class}`{for_keys}.");
+        let has_many =
+            |others: &[Json]| settings.iter().filter(|setting| others.contains(setting)).count() > 3;
+        if let Some((other, others)) = listed.iter().find(|(_, others)| has_many(others)) {
+            let same = settings.extract_if(.., |setting| others.contains(setting));
+            let names =
+                Vec::from_iter(same.map(|setting| format!("`{}`", setting["name"].as_str().unwrap())));
+            page += &format!(" These are as for [{other}](#{}): {}.", other.to_lowercase(), names.join(", "));
+            if settings.is_empty() {
+                page += "\n";
+                continue;
+            }
+        }
+        page += &format!("\n\n{}", table(&settings));
+        listed.push((name.to_owned(), settings));
     }
     assert_generated("connectors.md", &page);
 }
