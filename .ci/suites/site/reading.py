@@ -18,6 +18,10 @@ from suites.console.browser import QUIET, WINDOW
 SEARCHES = {
     "dead letters": "guides/queues.html",
     "switch over a link": "operations/links.html",
+    "switchover": "operations/links.html",
+    "ordered queue": "guides/queues.html",
+    "decommission": "operations/cluster.html",
+    "replication study": "guides/studies.html",
     "drain a disk": "operations/disks.html",
     "failing seed": "guides/failing-seed.html",
     "restore bucket": "operations/backup.html",

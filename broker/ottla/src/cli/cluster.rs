@@ -82,7 +82,7 @@ enum ClusterCommand {
         #[arg(long)]
         yes: bool,
     },
-    /// Checks that stopping a node costs no quorum and leaves every partition its min.insync.replicas.
+    /// Checks that stopping a node leaves the quorum its majority and each partition its min.insync.replicas, if they have a voter or replica to spare.
     CanStop(super::can_stop::CanStopArguments),
     /// Checks an upgrade of the Helm chart against the cluster, and creates its secrets. The chart runs this.
     Prepare(super::kubernetes::prepare::PrepareArguments),

@@ -5,6 +5,9 @@
 pub(super) use in_c::{Decoder, compress};
 #[cfg(not(feature = "libzstd"))]
 pub(super) use in_rust::{Decoder, compress};
+// A feature cannot remove a dependency, and cargo warns of one that is unused.
+#[cfg(feature = "libzstd")]
+use ruzstd as _;
 
 /// The largest window that zstd reads by default, and with it Kafka's clients.
 const WINDOW_LOG_MAX: u32 = 27;
