@@ -42,11 +42,8 @@ pub fn start_unless(
     told: CancellationToken,
 ) -> Coming<Result<Option<Running<TokioEnv>>, StartError>> {
     Box::pin(async move {
-        let (mut config, dirs) = (config.clone(), config.log_dirs());
-        if has_lost_a_mount(&config)? {
-            // The node may still join a cluster that exists, as after the replacement of its disk.
-            config.set("ottla.form.cluster", "false").expect("the value is legal");
-        }
+        let dirs = config.log_dirs();
+        check_mounts(&config)?;
         if let Some(dir) = config.get("ottla.remote.storage.url").and_then(|url| url.strip_prefix("file://"))
         {
             close_to_others(Path::new(dir));
@@ -64,25 +61,23 @@ pub fn start_unless(
     })
 }
 
-/// Whether a log directory was on a disk that is not mounted now.
-///
-/// # Errors
-/// That is so, and a standalone node would start a new cluster in its place.
-fn has_lost_a_mount(config: &BrokerConfig) -> Result<bool, StartError> {
-    let dirs = config.log_dirs();
-    let mut records = dirs.iter().filter_map(|dir| MountRecord::of(dir));
-    let Some((mount, file)) = records.find_map(|record| Some((record.lost()?, record.file))) else {
-        return Ok(false);
-    };
-    let has_data = dirs.iter().any(|dir| Path::new(dir).join(META_FILE).is_file());
-    if !has_data && preflight::is_standalone(config)? {
-        return Err(StartError::Refused(format!(
-            "log.dirs: the data was on a disk at {}, which is not mounted there: mount it, or remove {} to start an empty cluster",
-            mount.display(),
-            file.display()
-        )));
+/// Refuses a log directory without data that was on a disk which is not mounted now. The node would fill the file system below.
+fn check_mounts(config: &BrokerConfig) -> Result<(), StartError> {
+    // A disk that has failed returns an error instead, and goes offline alone.
+    let is_empty = |dir: &&String| matches!(Path::new(dir).join(META_FILE).try_exists(), Ok(false));
+    for dir in config.log_dirs().iter().filter(is_empty) {
+        if let Some(record) = MountRecord::of(dir)
+            && let Some(mount) = record.lost()
+        {
+            return Err(StartError::Refused(format!(
+                "log.dirs: the data of {dir} was on a disk at {}, which is not mounted there: mount it or its replacement, or remove {} \
+                 to start without that data",
+                mount.display(),
+                record.file.display()
+            )));
+        }
     }
-    Ok(true)
+    Ok(())
 }
 
 /// Checks a broker's settings, without changing anything.
@@ -106,7 +101,7 @@ pub fn security_warnings(env: &TokioEnv, config: &BrokerConfig) -> Result<Vec<St
 /// # Errors
 /// A directory belongs to another program, node or cluster, or cannot be read.
 pub fn check_directory(env: &TokioEnv, config: &BrokerConfig) -> Result<(), StartError> {
-    has_lost_a_mount(config)?;
+    check_mounts(config)?;
     preflight::check_directory(env, config)
 }
 

@@ -1,4 +1,4 @@
-//! Remembers the mount point of each log directory, so that a disk which is not mounted does not look like a new cluster.
+//! Remembers the mount point of each log directory, so that a disk which is not mounted does not look like a new one.
 //!
 //! The memory must survive the disk's absence, so it is a file in the user's state directory: `$XDG_STATE_HOME/ottla/mounts`, or
 //! `~/.local/state/ottla/mounts`. It names the path and not the device, so replacing the disk or deleting its data changes nothing.

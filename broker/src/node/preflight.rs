@@ -30,14 +30,6 @@ pub fn check(
     mistakes.end()
 }
 
-/// Whether the node is a cluster by itself.
-///
-/// # Errors
-/// As [`check`].
-pub fn is_standalone(config: &BrokerConfig) -> Result<bool, StartError> {
-    Ok(checks::check(config, &|_| false)?.0.is_standalone)
-}
-
 /// The ways in which a configuration leaves a node open, and its certificates that expire soon, each as `finding: remedy`.
 ///
 /// # Errors

@@ -81,7 +81,7 @@ fn other_accounts_have_no_access_to_the_data() {
 }
 
 #[test]
-fn a_disk_that_is_not_mounted_founds_no_new_cluster() {
+fn a_node_does_not_start_without_its_disk() {
     let home = tempfile::tempdir().unwrap();
     let device = |path: &Path| fs::metadata(path).unwrap().dev();
     let Some(disk) =
@@ -90,14 +90,17 @@ fn a_disk_that_is_not_mounted_founds_no_new_cluster() {
         return skipped("a disk that is not mounted: /dev/shm is no file system of its own");
     };
     let data = home.path().join("data");
-    let start = || {
+    let start_with = |more: &[&str]| {
         let mut command = Command::new(program());
         command.env("XDG_STATE_HOME", home.path().join("state"));
-        Node::start_by(
-            command,
-            &[format!("log.dirs={}", data.display()), format!("listeners=PLAINTEXT://127.0.0.1:{}", port())],
-        )
+        let mut settings = vec![
+            format!("log.dirs={}", data.display()),
+            format!("listeners=PLAINTEXT://127.0.0.1:{}", port()),
+        ];
+        settings.extend(more.iter().map(|setting| setting.to_string()));
+        Node::start_by(command, &settings)
     };
+    let start = || start_with(&[]);
     let serve = || {
         let mut node = start();
         node.serves();
@@ -110,8 +113,12 @@ fn a_disk_that_is_not_mounted_founds_no_new_cluster() {
     serve();
 
     fs::remove_file(&data).and_then(|()| fs::create_dir(&data)).unwrap();
-    let said = start().refuses();
-    assert!(said.contains("which is not mounted there"), "{said}");
+    let voters = format!("controller.quorum.bootstrap.servers=127.0.0.1:{}", port());
+    let in_cluster = ["process.roles=broker", "node.id=2", "controller.listener.names=CONTROLLER", &voters];
+    for settings in [&[][..], &in_cluster] {
+        let said = start_with(settings).refuses();
+        assert!(said.contains("which is not mounted there"), "{said}");
+    }
     fs::remove_dir_all(home.path().join("state")).unwrap();
     serve();
 }
