@@ -3,6 +3,7 @@
 mod composite;
 mod finite;
 mod json;
+mod sample;
 mod shape;
 
 use std::{sync::Arc, time::Duration};

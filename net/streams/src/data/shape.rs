@@ -1,14 +1,19 @@
 //! Describes a serde type by what it asks of a deserializer. Unlike its name, that survives a renaming.
 
-use std::fmt;
+use std::{any::type_name, fmt};
 
 use serde::de::{self, DeserializeOwned, DeserializeSeed, Visitor, value::StrDeserializer};
 
+use super::sample::Sample;
+
 /// What a type has asked for. It is returned as the error that ends the deserialization.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 enum Asked {
     Kind(&'static str),
-    Items(&'static str),
+    List,
+    /// With the name of its visitor's type, by which one that contains itself is recognised.
+    Map(&'static str),
+    Tuple(&'static str, usize),
     Struct(&'static [&'static str]),
     Enum(&'static [&'static str]),
 }
@@ -16,7 +21,9 @@ enum Asked {
 impl fmt::Display for Asked {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Asked::Kind(kind) | Asked::Items(kind) => kind,
+            Asked::Kind(kind) => kind,
+            Asked::List | Asked::Tuple(..) => "list",
+            Asked::Map(_) => "map",
             Asked::Struct(_) => "struct",
             Asked::Enum(_) => "enum",
         })
@@ -31,7 +38,7 @@ impl de::Error for Asked {
     }
 }
 
-/// How deep types are described. Only one that contains itself without a struct or an enum gets there.
+/// How deep types are described. Only a list that contains itself gets there.
 const DEPTH_MAX: usize = 32;
 
 /// A way into a type.
@@ -41,6 +48,10 @@ enum Step {
     Member(&'static str),
     /// The items of a list, or the values of a map.
     Item,
+    /// The keys of a map.
+    Key,
+    /// A part of a tuple or an array.
+    Part(usize),
 }
 
 /// Reports what the type at the end of a path asks for.
@@ -77,15 +88,31 @@ impl<'de> de::Deserializer<'de> for Probe<'_> {
             deserialize_u8() deserialize_u16() deserialize_u32() deserialize_u64() deserialize_u128();
         "float": deserialize_f32() deserialize_f64();
         "string": deserialize_char() deserialize_str() deserialize_string() deserialize_identifier();
-        "list": deserialize_bytes() deserialize_byte_buf() deserialize_tuple(usize) deserialize_tuple_struct(&'static str, usize);
+        "list": deserialize_bytes() deserialize_byte_buf();
     );
 
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Asked> {
-        if self.0.is_empty() { Err(Asked::Items("list")) } else { visitor.visit_seq(self) }
+        if self.0.is_empty() { Err(Asked::List) } else { visitor.visit_seq(self) }
     }
 
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Asked> {
-        if self.0.is_empty() { Err(Asked::Items("map")) } else { visitor.visit_map(self) }
+        if self.0.is_empty() { Err(Asked::Map(type_name::<V>())) } else { visitor.visit_map(self) }
+    }
+
+    fn deserialize_tuple<V: Visitor<'de>>(self, length: usize, visitor: V) -> Result<V::Value, Asked> {
+        match self.0.first() {
+            Some(Step::Part(before)) => visitor.visit_seq(Parts { before: *before, probe: self }),
+            _ => Err(Asked::Tuple(type_name::<V>(), length)),
+        }
+    }
+
+    fn deserialize_tuple_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        length: usize,
+        visitor: V,
+    ) -> Result<V::Value, Asked> {
+        self.deserialize_tuple(length, visitor)
     }
 
     fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Asked> {
@@ -130,13 +157,16 @@ impl<'de> de::MapAccess<'de> for Probe<'_> {
         seed.deserialize(self.inner())
     }
 
-    /// A map's key may have any type, so none can be made up.
     fn next_entry_seed<K: DeserializeSeed<'de>, V: DeserializeSeed<'de>>(
         &mut self,
-        _: K,
-        seed: V,
+        key: K,
+        value: V,
     ) -> Result<Option<(K::Value, V::Value)>, Asked> {
-        seed.deserialize(self.inner()).and(Err(Asked::Kind("value")))
+        let asked = match self.0[0] {
+            Step::Key => key.deserialize(self.inner()).err(),
+            _ => value.deserialize(self.inner()).err(),
+        };
+        Err(asked.unwrap_or(Asked::Kind("value")))
     }
 }
 
@@ -145,6 +175,22 @@ impl<'de> de::SeqAccess<'de> for Probe<'_> {
 
     fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>, Asked> {
         seed.deserialize(self.inner()).and(Err(Asked::Kind("value")))
+    }
+}
+
+/// Makes up the parts of a tuple that come before the one to probe.
+struct Parts<'a> {
+    before: usize,
+    probe: Probe<'a>,
+}
+
+impl<'de> de::SeqAccess<'de> for Parts<'_> {
+    type Error = Asked;
+
+    fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>, Asked> {
+        let Some(before) = self.before.checked_sub(1) else { return self.probe.next_element_seed(seed) };
+        self.before = before;
+        seed.deserialize(Sample(DEPTH_MAX)).map(Some).map_err(de::Error::custom)
     }
 }
 
@@ -168,8 +214,8 @@ impl<'de> de::VariantAccess<'de> for Probe<'_> {
         seed.deserialize(self)
     }
 
-    fn tuple_variant<V: Visitor<'de>>(self, _: usize, _: V) -> Result<V::Value, Asked> {
-        Err(Asked::Kind("list"))
+    fn tuple_variant<V: Visitor<'de>>(self, length: usize, visitor: V) -> Result<V::Value, Asked> {
+        de::Deserializer::deserialize_tuple(self, length, visitor)
     }
 
     fn struct_variant<V: Visitor<'de>>(
@@ -184,39 +230,60 @@ impl<'de> de::VariantAccess<'de> for Probe<'_> {
 struct Description<'a> {
     ask: &'a dyn Fn(&[Step]) -> Asked,
     path: Vec<Step>,
-    /// The members of the structs and enums on the path. One that contains itself is described once.
-    outer: Vec<&'static [&'static str]>,
-    members: Vec<String>,
+    /// The types on the path. One that contains itself is described once.
+    outer: Vec<Asked>,
 }
 
 impl Description<'_> {
-    /// Adds the members of the type at the end of the path, which has asked for this.
-    fn add(&mut self, label: &str, asked: &Asked) {
-        let (steps, names) = match *asked {
-            Asked::Items(_) if self.path.len() < DEPTH_MAX => (vec![Step::Item], &[][..]),
-            Asked::Struct(names) | Asked::Enum(names) if !self.outer.contains(&names) => {
-                (names.iter().map(|name| Step::Member(name)).collect(), names)
-            }
-            _ => return,
-        };
-        self.outer.push(names);
-        for step in steps {
-            self.path.push(step);
-            let own = match step {
-                Step::Member(name) => format!("{label}{}", name.replace(['{', '}', ','], "_")),
-                Step::Item => format!("{label}*"),
-            };
-            let inner = (self.ask)(&self.path);
-            match (asked, &inner) {
-                (Asked::Enum(_), Asked::Kind("unit")) => self.members.push(own.clone()),
-                (Asked::Enum(_), _) => self.members.extend([own.clone(), format!("{own}/: {inner}")]),
-                _ => self.members.push(format!("{own}: {inner}")),
-            }
-            self.add(&format!("{own}/"), &inner);
-            self.path.pop();
+    /// The members of the type at the end of the path, which has asked for this.
+    fn members(&mut self, asked: &Asked) -> Vec<String> {
+        if *asked != Asked::List && self.outer.contains(asked) || DEPTH_MAX <= self.path.len() {
+            return Vec::new();
         }
+        self.outer.push(*asked);
+        let members = match *asked {
+            Asked::Struct(names) => names.iter().flat_map(|name| self.member(name, false)).collect(),
+            Asked::Enum(names) => names.iter().flat_map(|name| self.member(name, true)).collect(),
+            Asked::List => labelled("*", &self.follow(Step::Item)),
+            Asked::Map(_) => {
+                [labelled("*key", &self.follow(Step::Key)), labelled("*", &self.follow(Step::Item))].concat()
+            }
+            Asked::Tuple(_, length) => {
+                let parts = Vec::from_iter((0..length).map(|at| (at, self.follow(Step::Part(at)))));
+                // Equal neighbours are described once, which keeps arrays short.
+                let runs = parts.chunk_by(|(_, one), (_, next)| one == next);
+                runs.flat_map(|run| labelled(&format!("*{}..{}", run[0].0, run[0].0 + run.len()), &run[0].1))
+                    .collect()
+            }
+            Asked::Kind(_) => Vec::new(),
+        };
         self.outer.pop();
+        members
     }
+
+    fn member(&mut self, name: &'static str, is_variant: bool) -> Vec<String> {
+        let (label, inner) = (name.replace(['{', '}', ','], "_"), self.follow(Step::Member(name)));
+        let mut lines = labelled(&label, &inner);
+        if is_variant {
+            let content = (inner.0 != Asked::Kind("unit")).then(|| format!("{label}/: {}", inner.0));
+            lines.splice(..1, std::iter::once(label).chain(content));
+        }
+        lines
+    }
+
+    /// The type that a step leads to, and its members.
+    fn follow(&mut self, step: Step) -> (Asked, Vec<String>) {
+        self.path.push(step);
+        let asked = (self.ask)(&self.path);
+        let members = self.members(&asked);
+        self.path.pop();
+        (asked, members)
+    }
+}
+
+fn labelled(label: &str, (asked, members): &(Asked, Vec<String>)) -> Vec<String> {
+    let members = members.iter().map(|member| format!("{label}/{member}"));
+    std::iter::once(format!("{label}: {asked}")).chain(members).collect()
 }
 
 /// Such as `integer`, `enum {Open, Closed}` or `struct {name: string, items: list, items/*: struct, items/*/count: integer}`.
@@ -226,9 +293,8 @@ pub(super) fn of<T: DeserializeOwned>() -> String {
     if let Asked::Kind(kind) = asked {
         return kind.into();
     }
-    let mut description = Description { ask: &ask, path: Vec::new(), outer: Vec::new(), members: Vec::new() };
-    description.add("", &asked);
-    format!("{asked} {{{}}}", description.members.join(", "))
+    let members = Description { ask: &ask, path: Vec::new(), outer: Vec::new() }.members(&asked);
+    format!("{asked} {{{}}}", members.join(", "))
 }
 
 #[cfg(test)]
@@ -253,8 +319,24 @@ mod tests {
     fn all_levels_are_described() {
         assert_eq!(
             super::of::<Order>(),
-            "struct {states: map, states/*: enum, states/*/Open, states/*/Paid, states/*/Paid/: struct, \
+            "struct {states: map, states/*key: integer, states/*: enum, states/*/Open, states/*/Paid, states/*/Paid/: struct, \
              states/*/Paid/cents: integer, parts: list, parts/*: struct}"
         );
+    }
+
+    #[test]
+    fn the_parts_of_tuples_and_arrays_are_described() {
+        assert_eq!(
+            super::of::<(Order, [f32; 3], State)>().rsplit_once("*0..1/parts/*: struct, ").unwrap().1,
+            "*1..2: list, *1..2/*0..3: float, *2..3: enum, *2..3/Open, *2..3/Paid, *2..3/Paid/: struct, \
+             *2..3/Paid/cents: integer}"
+        );
+    }
+
+    #[test]
+    fn a_tuple_that_contains_itself_is_described_once() {
+        #[derive(Serialize, Deserialize)]
+        struct Tree(Option<Box<Tree>>, Option<Box<Tree>>, u8);
+        assert_eq!(super::of::<Tree>(), "list {*0..2: list, *2..3: integer}");
     }
 }
