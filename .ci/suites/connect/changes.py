@@ -9,6 +9,7 @@ from support.servers import OttlaWithRegistry
 from suites.connect import (
     command_cases,
     default_cases,
+    exclusion_cases,
     jdbc_cases,
     notice_cases,
     postgres,
@@ -21,7 +22,17 @@ from suites.connect.copies import Copy, run_cases, run_on_copy
 from suites.connect.inputs import Inputs
 from suites.connect.workers import Worker
 
-MODULES = (default_cases, jdbc_cases, command_cases, target_cases, source_cases, sink_cases, notice_cases, stop_cases)
+MODULES = (
+    default_cases,
+    exclusion_cases,
+    jdbc_cases,
+    command_cases,
+    target_cases,
+    source_cases,
+    sink_cases,
+    notice_cases,
+    stop_cases,
+)
 ON_15 = [case for module in MODULES for case in module.CASES]
 ON_18 = (source_cases.published_generated, source_cases.failover_slot, sink_cases.narrow_domain)
 

@@ -133,26 +133,28 @@ def uncaptured_child(copy: Copy) -> None:
     copy.worker.wait_until_healthy(copy.source)
 
 
-def renamed_secrets(copy: Copy) -> None:
-    """While the source is stopped, the column has a name that it never sees in the catalog."""
-    copy.origin.run(f"{ITEMS}; create table vault (like items including all); insert into vault values (1, 'hidden')")
-    copy.origin.run("update items set v = 'hidden'")
-    lists = {"column.exclude.list": "public.items.v", "table.exclude.list": "public.vault"}
-    copy.put_source(lists)
-    copy.changes(1)
+def briefly_without_updates(copy: Copy) -> None:
+    copy.start()
+    copy.wait_until_equal()
+    copy.origin.run(
+        f"""alter publication {copy.source} set (publish = 'insert'); update items set v = 'two';
+        alter publication {copy.source} set (publish = 'insert, update, delete, truncate')"""
+    )
+    copy.dismiss_stop("without events")
+    copy.wait_until_equal()
+
+
+def briefly_renamed_label(copy: Copy) -> None:
+    copy.start(
+        "create type mood as enum ('ok'); create table items (id int primary key, v mood); insert into items values (1, 'ok')"
+    )
+    copy.wait_until_equal()
     copy.worker.stop_connector(copy.source)
-    copy.origin.run("alter table vault rename to safe; insert into safe values (2, 'hidden')")
-    for key, rename in enumerate(["v to w", "w to x"], 2):
-        copy.origin.run(f"alter table items rename {rename}; insert into items values ({key}, 'hidden')")
-    copy.origin.run("alter table items rename to goods")
+    copy.origin.run("alter type mood rename value 'ok' to 'fine'")
+    copy.origin.run("insert into items values (2, 'fine')")
+    copy.origin.run("alter type mood rename value 'fine' to 'ok'")
     copy.resume(copy.source)
-    copy.changes(3, "goods")
-    copy.worker.wait_for_trace(copy.source, "RUNNING", r"goods\.x \(was public\.items\.v\)", r"safe \(was public\.vault\)")
-    for topic in copy.broker.admin.partition_counts():
-        if topic.startswith(f"{copy.source}."):
-            assert all(b"hidden" not in own.value() for own in events.messages(copy.broker, topic)), f"{topic} has the secret"
-    copy.snapshot("safe")
-    copy.changes(2, "safe")
+    copy.wait_until_equal()
 
 
 def briefly_unlogged(copy: Copy) -> None:
@@ -249,7 +251,8 @@ CASES = (
     shared_copy,
     triggers_without_the_right,
     uncaptured_child,
-    renamed_secrets,
+    briefly_without_updates,
+    briefly_renamed_label,
     briefly_unlogged,
     guessed_values,
     yen,

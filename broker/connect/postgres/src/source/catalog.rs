@@ -12,6 +12,7 @@ use super::exclusions::Exclusions;
 use super::{
     definition::ColumnDefinition,
     hierarchy::Hierarchy,
+    inventory::Inventory,
     pgoutput::{Relation, RelationColumn},
     settings::{self, Filters},
     table::{Column, Table},
@@ -35,7 +36,8 @@ const COLUMNS: &str = "
                     UNION ALL SELECT f.atttypid FROM pg_attribute f WHERE f.attrelid = p.typrelid AND f.attnum > 0
                 ) AS contained (part) WHERE part >= 16384
             )
-            SELECT hashtext(e.oid || enumlabel::text) FROM parts JOIN pg_enum e ON enumtypid = parts.oid
+            SELECT hashtext(e.oid || part) FROM parts JOIN pg_enum e ON enumtypid = parts.oid,
+                unnest(ARRAY[enumlabel::text, '@' || e.xmin::text]) AS part
             UNION ALL
             SELECT hashtext(string_agg(f.attnum::text, ',' ORDER BY f.attnum) || p.oid)
             FROM parts JOIN pg_type p USING (oid) JOIN pg_attribute f ON f.attrelid = p.typrelid
@@ -70,6 +72,11 @@ pub(super) fn excluded_key(schema: &str, table: &str, column: &str) -> Error {
         "the excluded column {schema}.{table}.{column} would be published in the key: give the table a primary key without it, exclude the \
          table, or take the column out of column.exclude.list"
     ))
+}
+
+/// As in the lists, case does not matter.
+fn is_same_name(one: &str, other: &str) -> bool {
+    one.to_lowercase() == other.to_lowercase()
 }
 
 pub(super) struct CatalogColumn {
@@ -174,6 +181,27 @@ impl Catalog {
             paths.push(vec![table.schema.as_str(), table.name.as_str(), row.get::<_, &str>(1)]);
         }
         self.filters.check_exclusions(&paths).map_err(Error::task)
+    }
+
+    /// Fails if `column.exclude.list` names a column that a captured table lacks. It may be misspelled, or have been renamed
+    /// before this connector knew it.
+    pub(super) async fn require_excluded_columns(&self, inventory: &Inventory) -> Result<()> {
+        for item in self.context.config.list("column.exclude.list") {
+            let name = item.replace(r"\.", ".");
+            let is_plain = name.chars().all(|c| c.is_alphanumeric() || "._".contains(c));
+            let Some((label, column)) = name.rsplit_once('.').filter(|_| is_plain) else { continue };
+            let mut tables = inventory.captured.values().map(|captured| &captured.definition);
+            let Some(table) = tables.find(|table| is_same_name(&table.label(), label)) else { continue };
+            if !self.column_names(table.oid).await?.values().any(|own| is_same_name(own, column))
+                && !self.exclusions.lock().former_columns().any(|own| is_same_name(&own.join("."), &name))
+            {
+                return Err(Error::task(format_args!(
+                    "{label} has no column {column}, which column.exclude.list names: write its present name, or ({item}) in \
+                     parentheses if it is yet to be added"
+                )));
+            }
+        }
+        Ok(())
     }
 
     fn base_mapping(&self, name: &str, modifier: i32) -> Option<Mapping> {

@@ -24,7 +24,7 @@ pub(super) struct ColumnDefinition {
     /// Its place in the key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) key: Option<i32>,
-    /// A hash of each label of an enum, and of the fields of each composite type, that its type contains.
+    /// A hash of each label of an enum, of the transaction that has named it, and of the fields of each composite type, that its type contains.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) labels: Vec<i32>,
 }
@@ -39,6 +39,9 @@ pub(super) struct Definition {
     /// The operations that the publication does not send, although they are wanted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) omitted: Vec<String>,
+    /// The transaction that has last altered the publication's own row, and a hash of that row.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) publication_version: Option<(u32, u32)>,
     /// It changes when the table is rewritten or truncated.
     pub(super) file: u32,
     /// The highest number of a column, also of a dropped one.
@@ -107,6 +110,12 @@ impl Definition {
     /// Whether it has that partition too, which has not been detached in between.
     pub(super) fn has_kept(&self, partition: &Partition) -> bool {
         self.partition(partition.oid).is_some_and(|own| own.attachment == partition.attachment)
+    }
+
+    /// Whether the publication has been altered and is as before, so that it may have omitted operations in between.
+    pub(super) fn has_reverted_publication(&self, new: &Definition) -> bool {
+        let versions = self.publication_version.zip(new.publication_version);
+        versions.is_some_and(|(old, new)| old.0 != new.0 && old.1 == new.1)
     }
 
     /// How many of its partitions have another file in `new`.

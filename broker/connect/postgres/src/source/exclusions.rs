@@ -1,7 +1,8 @@
 //! Keeps excluded tables and columns excluded when they are renamed.
 //!
 //! The lists match names, so the source stores the name under which it has seen each excluded oid and column
-//! number. The exclusion lasts while a list matches that name.
+//! number. The exclusion lasts while a list matches that name. A database that is loaded from a dump has other oids,
+//! so the source stores the present names too.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,7 +11,7 @@ use ottla_connect::{Context, Error, Result, SourceBatch};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value as Json, json};
 
-use super::{settings::Filters, state};
+use super::settings::Filters;
 
 /// How many tables that no longer exist are remembered. The stream may still have their changes.
 const DROPPED_MAX: usize = 1_000;
@@ -23,28 +24,68 @@ pub(super) struct Excluded {
     name: Option<[String; 2]>,
     /// The schema, table and name of each excluded column, by its number.
     columns: BTreeMap<i16, [String; 3]>,
+    /// Its present schema and name, if no list matches them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    renamed: Option<[String; 2]>,
+    /// The same for each column.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    renamed_columns: BTreeMap<i16, [String; 3]>,
+}
+
+/// The excluded name of each renamed table and column, by its present one.
+#[derive(Default)]
+struct FormerNames {
+    tables: BTreeMap<[String; 2], [String; 2]>,
+    columns: BTreeMap<[String; 3], [String; 3]>,
 }
 
 pub(super) fn partition(prefix: &str, oid: u32) -> Json {
     json!({"excluded": oid.to_string(), "topic.prefix": prefix})
 }
 
+#[derive(Default)]
 pub(super) struct Exclusions {
     by_oid: BTreeMap<u32, Excluded>,
     /// The oids whose offsets are still to be stored.
     changed: BTreeSet<u32>,
+    /// The partitions under an earlier `topic.prefix`, which are still to be removed.
+    moved: Vec<Json>,
+    /// It is empty while the stored oids are known to be those of this database.
+    former_names: FormerNames,
 }
 
 impl Exclusions {
     pub(super) fn load(context: &Context) -> Result<Exclusions> {
-        let mut by_oid = BTreeMap::new();
-        for (oid, offset) in state::stored(context, "excluded") {
-            by_oid.insert(
-                oid.parse().map_err(Error::task)?,
-                Excluded::deserialize(offset).map_err(Error::task)?,
+        let mut exclusions = Exclusions::default();
+        for (partition, offset) in context.offsets() {
+            let Some(oid) = partition["excluded"].as_str() else { continue };
+            let oid = oid.parse().map_err(Error::task)?;
+            let excluded = Excluded::deserialize(offset).map_err(Error::task)?;
+            if partition["topic.prefix"] == context.config.text("topic.prefix") {
+                exclusions.by_oid.insert(oid, excluded);
+            } else {
+                exclusions.by_oid.entry(oid).or_insert(excluded);
+                exclusions.changed.insert(oid);
+                exclusions.moved.push(partition.clone());
+            }
+        }
+        Ok(exclusions)
+    }
+
+    /// Also recognises renamed tables and columns by their present names, until the next batch is stored.
+    pub(super) fn distrust_oids(&mut self) {
+        for own in self.by_oid.values() {
+            self.former_names.tables.extend(own.renamed.clone().zip(own.name.clone()));
+            let columns = own.renamed_columns.iter();
+            self.former_names.columns.extend(
+                columns.filter_map(|(number, name)| Some((name.clone(), own.columns.get(number)?.clone()))),
             );
         }
-        Ok(Exclusions { by_oid, changed: BTreeSet::new() })
+    }
+
+    /// The names under which columns were excluded.
+    pub(super) fn former_columns(&self) -> impl Iterator<Item = &[String; 3]> {
+        self.by_oid.values().flat_map(|excluded| excluded.columns.values())
     }
 
     fn edit(&mut self, oid: u32, change: impl FnOnce(&mut Excluded)) {
@@ -64,14 +105,17 @@ impl Exclusions {
         path: [&str; 2],
         has_topic: bool,
     ) -> Option<String> {
-        let is_listed = filters.exclude(&path);
-        match self.by_oid.get(&oid).and_then(|excluded| excluded.name.as_ref()) {
-            Some(former @ [schema, name]) if !is_listed && !has_topic && filters.exclude(&[schema, name]) => {
-                return Some(former.join("."));
-            }
-            _ => self.edit(oid, |excluded| excluded.name = is_listed.then(|| path.map(String::from))),
-        }
-        None
+        let (is_listed, present) = (filters.exclude(&path), path.map(String::from));
+        let stored = self.by_oid.get(&oid).and_then(|excluded| excluded.name.as_ref());
+        let former = self.former_names.tables.get(&present).or(stored);
+        let former = former
+            .filter(|[schema, name]| !is_listed && !has_topic && filters.exclude(&[schema, name]))
+            .cloned();
+        self.edit(oid, |excluded| {
+            excluded.renamed = former.is_some().then(|| present.clone());
+            excluded.name = former.clone().or(is_listed.then_some(present));
+        });
+        former.map(|former| former.join("."))
     }
 
     /// Notes a column's present name, and returns its former one if only that is excluded.
@@ -82,16 +126,24 @@ impl Exclusions {
         number: i16,
         path: [&str; 3],
     ) -> Option<String> {
-        if filters.exclude_column(&path) {
-            self.edit(oid, |excluded| _ = excluded.columns.insert(number, path.map(String::from)));
+        let (is_listed, present) = (filters.exclude_column(&path), path.map(String::from));
+        let stored = self.by_oid.get(&oid).and_then(|excluded| excluded.columns.get(&number));
+        let former = self.former_names.columns.get(&present).or(stored);
+        if former.is_none() && !is_listed {
             return None;
         }
-        let former @ [schema, table, name] = self.by_oid.get(&oid)?.columns.get(&number)?;
-        if filters.exclude_column(&[schema, table, name]) {
-            return Some(former.join("."));
-        }
-        self.edit(oid, |excluded| _ = excluded.columns.remove(&number));
-        None
+        let former = former
+            .filter(|[schema, table, name]| !is_listed && filters.exclude_column(&[schema, table, name]))
+            .cloned();
+        self.edit(oid, |excluded| {
+            excluded.columns.remove(&number);
+            excluded.renamed_columns.remove(&number);
+            excluded.renamed_columns.extend(former.is_some().then(|| (number, present.clone())));
+            excluded
+                .columns
+                .extend(former.clone().or(is_listed.then_some(present)).map(|name| (number, name)));
+        });
+        former.map(|former| former.join("."))
     }
 
     /// The oids of the excluded tables, also of dropped ones.
@@ -108,6 +160,7 @@ impl Exclusions {
         columns: impl Iterator<Item = (i16, String)>,
     ) -> Json {
         let mut excluded = self.by_oid.get(&oid).cloned().unwrap_or_default();
+        excluded.renamed = None;
         if let Some([schema, table]) = excluded.name.take() {
             let named = columns.filter(|(_, name)| filters.exclude_column(&[&schema, &table, name]));
             excluded
@@ -150,6 +203,10 @@ impl Exclusions {
     }
 
     pub(super) fn store(&mut self, prefix: &str, batch: &mut SourceBatch) {
+        self.former_names = FormerNames::default();
+        for partition in self.moved.drain(..) {
+            batch.set_offset(&partition, Json::Null);
+        }
         for oid in std::mem::take(&mut self.changed) {
             batch.set_offset(&partition(prefix, oid), json!(self.by_oid.get(&oid)));
         }
@@ -163,7 +220,7 @@ mod tests {
     #[test]
     fn a_column_is_withheld_under_every_name_that_it_may_have_had() {
         let filters = Filters::new(&[("column.exclude.list", "s.t.ssn")].into_iter().collect()).unwrap();
-        let mut exclusions = Exclusions { by_oid: BTreeMap::new(), changed: BTreeSet::new() };
+        let mut exclusions = Exclusions::default();
         assert_eq!(exclusions.follow_column(&filters, 7, 2, ["s", "t", "ssn"]), None);
         assert_eq!(exclusions.follow_column(&filters, 7, 2, ["s", "u", "tax"]).unwrap(), "s.t.ssn");
         let present = [(1, "id".into()), (2, "tax".into())].into();

@@ -202,6 +202,7 @@ impl<'a> Survey<'a> {
                 oid: target.oid,
                 publication: [self.publication.oid, entry],
                 omitted: self.publication.omitted.clone(),
+                publication_version: Some(self.publication.version),
                 file: target.file,
                 attributes: target.attributes,
                 ..Definition::default()

@@ -12,7 +12,9 @@ use super::{catalog::Catalog, hierarchy::Node};
 use crate::quoted;
 
 /// As JSON, because later versions have more columns.
-const PUBLICATION: &str = "SELECT oid, to_jsonb(p)::text, obj_description(oid, 'pg_publication') FROM pg_publication p WHERE pubname = $1";
+const PUBLICATION: &str = "
+    SELECT oid, to_jsonb(p)::text, obj_description(oid, 'pg_publication'), xmin::text::int8, hashtext(p::text)
+    FROM pg_publication p WHERE pubname = $1";
 /// The comment of a publication that the source keeps in step with the tables.
 const MANAGED: &str = "Managed by Ottla Connect";
 const ENTRIES: &str = "
@@ -52,6 +54,8 @@ pub(super) struct Entry {
 #[derive(Default)]
 pub(super) struct Publication {
     pub(super) oid: u32,
+    /// The transaction that has last altered its owner or parameters, and a hash of those.
+    pub(super) version: (u32, u32),
     pub(super) is_for_all: bool,
     /// The source has created it without `publication.autocreate.mode`.
     pub(super) is_managed: bool,
@@ -90,6 +94,7 @@ impl Catalog {
         let skipped = self.context.config.list("skipped.operations");
         Ok(Some(Publication {
             oid,
+            version: (row.get::<_, i64>(3) as u32, row.get::<_, i32>(4).cast_unsigned()),
             is_for_all: options["puballtables"] == true,
             is_managed: self.has_default_mode() && row.get::<_, Option<&str>>(2) == Some(MANAGED),
             is_via_root: options["pubviaroot"] == true,

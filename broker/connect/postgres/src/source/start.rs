@@ -76,9 +76,15 @@ async fn prepare(
         }
     };
     let may_publish = !matches!(stage, Stage::Adopted);
+    if loss.is_some() || matches!(stage, Stage::Fresh) {
+        catalog.exclusions.lock().distrust_oids();
+    }
     let inventory = Inventory::complete(catalog, &|topic| tracker.owner(topic), may_publish).await?;
     if let Some(why) = inventory.excluded_keys.values().next().filter(|_| !matches!(stage, Stage::Running)) {
         return Err(why.clone().into());
+    }
+    if matches!(stage, Stage::Fresh) {
+        catalog.require_excluded_columns(&inventory).await?;
     }
     // Later on, one table must not stop the others, whose slot would fill the server's disk.
     let is_named =

@@ -399,6 +399,7 @@ impl Tracker {
             return self.replace(topic);
         } else if was_gone
             || old.publication != new.publication
+            || old.has_reverted_publication(new)
             || old.omitted.iter().any(|operation| !new.omitted.contains(operation))
         {
             return self.repair_gap(topic);
