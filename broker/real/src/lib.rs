@@ -42,7 +42,7 @@ pub fn start_unless(
     told: CancellationToken,
 ) -> Coming<Result<Option<Running<TokioEnv>>, StartError>> {
     Box::pin(async move {
-        let dirs = config.log_dirs();
+        let dirs = data_dirs(&config);
         check_mounts(&config)?;
         if let Some(dir) = config.get("ottla.remote.storage.url").and_then(|url| url.strip_prefix("file://"))
         {
@@ -61,11 +61,17 @@ pub fn start_unless(
     })
 }
 
+fn data_dirs(config: &BrokerConfig) -> Vec<String> {
+    let mut dirs = config.log_dirs();
+    dirs.extend(config.get("metadata.log.dir").filter(|dir| !dir.is_empty()).map(String::from));
+    dirs
+}
+
 /// Refuses a log directory without data that was on a disk which is not mounted now. The node would fill the file system below.
 fn check_mounts(config: &BrokerConfig) -> Result<(), StartError> {
     // A disk that has failed returns an error instead, and goes offline alone.
     let is_empty = |dir: &&String| matches!(Path::new(dir).join(META_FILE).try_exists(), Ok(false));
-    for dir in config.log_dirs().iter().filter(is_empty) {
+    for dir in data_dirs(config).iter().filter(is_empty) {
         if let Some(record) = MountRecord::of(dir)
             && let Some(mount) = record.lost()
         {

@@ -32,12 +32,13 @@ impl MountRecord {
         Some(MountRecord { file: state.join("ottla/mounts").join(name), dir })
     }
 
-    /// The mount point that the directory was last used on, if it is no longer there.
+    /// The mount point that the directory was last used on, unless a disk is mounted there or further down.
     pub(super) fn lost(&self) -> Option<PathBuf> {
         let text = fs::read_to_string(&self.file).ok()?;
         let (dir, mount) = text.split_once('\n')?;
         let mount = PathBuf::from(mount.trim_end_matches('\n'));
-        (Path::new(dir) == self.dir && mount_point(&self.dir).as_ref() != Some(&mount)).then_some(mount)
+        (Path::new(dir) == self.dir && !mount_point(&self.dir).is_some_and(|now| now.starts_with(&mount)))
+            .then_some(mount)
     }
 
     /// Remembers the present mount point, unless its absence would not be noticed or would not matter.

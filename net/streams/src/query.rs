@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// Whether a number or a string with one encoding name would be misread under the other, without failing to decode.
-fn is_misread(stored: &str, asked: &str) -> bool {
+fn is_misread<Asked: Data>(stored: &str) -> bool {
     const KINDS: [&[&str]; 7] = [
         &["string"],
         &["f32"],
@@ -26,22 +26,24 @@ fn is_misread(stored: &str, asked: &str) -> bool {
         &["i64", "u64"],
         &["i128", "u128"],
     ];
-    let [stored, asked] = [stored, asked].map(|name| KINDS.iter().position(|kind| kind.contains(&name)));
-    stored.zip(asked).is_some_and(|(stored, asked)| stored != asked)
+    let kind = |name: &str| KINDS.iter().position(|kind| kind.contains(&name));
+    // The name of a nested type is costly, so it is only asked for if the store has a plain one.
+    kind(stored).is_some_and(|stored| kind(&Asked::encoding_name()).is_some_and(|asked| stored != asked))
 }
 
 impl Graph {
     /// Finds a store for a query with these types.
     pub(crate) fn store_for<K: Data, V: Data>(&self, name: &str) -> Result<StoreId> {
         let store = self.store_named(name)?;
-        let (definition, key, value) =
-            (&self.stores[store].definition, K::encoding_name(), V::encoding_name());
+        let definition = &self.stores[store].definition;
         let types = definition
             .split_once(", with keys of ")
             .and_then(|(_, types)| types.split_once(" and values of "));
-        match types.is_some_and(|(keys, values)| is_misread(keys, &key) || is_misread(values, &value)) {
+        match types.is_some_and(|(keys, values)| is_misread::<K>(keys) || is_misread::<V>(values)) {
             true => Err(Error::invalid(format!(
-                "the query asks for keys of {key} and values of {value}, but the store {name} is {definition}"
+                "the query asks for keys of {} and values of {}, but the store {name} is {definition}",
+                K::encoding_name(),
+                V::encoding_name()
             ))),
             false => Ok(store),
         }

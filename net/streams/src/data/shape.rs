@@ -1,6 +1,6 @@
 //! Describes a serde type by what it asks of a deserializer. Unlike its name, that survives a renaming.
 
-use std::{any::type_name, fmt};
+use std::{any::type_name, fmt, panic::catch_unwind};
 
 use serde::de::{self, DeserializeOwned, DeserializeSeed, Visitor, value::StrDeserializer};
 
@@ -252,8 +252,9 @@ impl Description<'_> {
                 let parts = Vec::from_iter((0..length).map(|at| (at, self.follow(Step::Part(at)))));
                 // Equal neighbours are described once, which keeps arrays short.
                 let runs = parts.chunk_by(|(_, one), (_, next)| one == next);
-                runs.flat_map(|run| labelled(&format!("*{}..{}", run[0].0, run[0].0 + run.len()), &run[0].1))
-                    .collect()
+                let parts = runs
+                    .flat_map(|run| labelled(&format!("*{}..{}", run[0].0, run[0].0 + run.len()), &run[0].1));
+                std::iter::once(format!("*length: {length}")).chain(parts).collect()
             }
             Asked::Kind(_) => Vec::new(),
         };
@@ -288,7 +289,10 @@ fn labelled(label: &str, (asked, members): &(Asked, Vec<String>)) -> Vec<String>
 
 /// Such as `integer`, `enum {Open, Closed}` or `struct {name: string, items: list, items/*: struct, items/*/count: integer}`.
 pub(super) fn of<T: DeserializeOwned>() -> String {
-    let ask = |path: &[Step]| T::deserialize(Probe(path)).err().unwrap_or(Asked::Kind("value"));
+    // The type's own code may panic on a value that was made up.
+    let ask = |path: &[Step]| {
+        catch_unwind(|| T::deserialize(Probe(path)).err()).ok().flatten().unwrap_or(Asked::Kind("value"))
+    };
     let asked = ask(&[]);
     if let Asked::Kind(kind) = asked {
         return kind.into();
@@ -328,7 +332,7 @@ mod tests {
     fn the_parts_of_tuples_and_arrays_are_described() {
         assert_eq!(
             super::of::<(Order, [f32; 3], State)>().rsplit_once("*0..1/parts/*: struct, ").unwrap().1,
-            "*1..2: list, *1..2/*0..3: float, *2..3: enum, *2..3/Open, *2..3/Paid, *2..3/Paid/: struct, \
+            "*1..2: list, *1..2/*length: 3, *1..2/*0..3: float, *2..3: enum, *2..3/Open, *2..3/Paid, *2..3/Paid/: struct, \
              *2..3/Paid/cents: integer}"
         );
     }
@@ -337,6 +341,6 @@ mod tests {
     fn a_tuple_that_contains_itself_is_described_once() {
         #[derive(Serialize, Deserialize)]
         struct Tree(Option<Box<Tree>>, Option<Box<Tree>>, u8);
-        assert_eq!(super::of::<Tree>(), "list {*0..2: list, *2..3: integer}");
+        assert_eq!(super::of::<Tree>(), "list {*length: 3, *0..2: list, *2..3: integer}");
     }
 }

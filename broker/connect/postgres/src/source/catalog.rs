@@ -21,12 +21,10 @@ use crate::{connection::Session, types::Mapping};
 
 const CATALOG_WITHIN: Duration = Duration::from_secs(60);
 
-/// The columns of tables, each with its place in the key. The key is the index of the replica identity, the primary key, or
-/// another unique index of required columns. A column with a default does not count as required in events, so that adding one
-/// is a compatible change of their schema. Oids from 16384 on are those of users' types, which can be altered.
-const COLUMNS: &str = "
-    SELECT relid, attnum, attname::text, atttypid, atttypmod, a.xmin::text::int8, array_position(key.columns, attnum),
-        CASE WHEN atttypid < 16384 THEN '{}' ELSE ARRAY(
+/// The start of a query over the type of the column `a`, and the users' types that it contains.
+macro_rules! type_parts {
+    () => {
+        "
             WITH RECURSIVE parts (oid) AS (
                 SELECT a.atttypid
                 UNION
@@ -35,9 +33,17 @@ const COLUMNS: &str = "
                     UNION ALL SELECT rngsubtype FROM pg_range r WHERE p.oid::text IN (rngtypid::text, to_jsonb(r) ->> 'rngmultitypid')
                     UNION ALL SELECT f.atttypid FROM pg_attribute f WHERE f.attrelid = p.typrelid AND f.attnum > 0
                 ) AS contained (part) WHERE part >= 16384
-            )
-            SELECT hashtext(e.oid || part) FROM parts JOIN pg_enum e ON enumtypid = parts.oid,
-                unnest(ARRAY[enumlabel::text, '@' || e.xmin::text]) AS part
+            )"
+    };
+}
+
+/// The columns of tables, each with its place in the key. The key is the index of the replica identity, the primary key, or
+/// another unique index of required columns. A column with a default does not count as required in events, so that adding one
+/// is a compatible change of their schema. Oids from 16384 on are those of users' types, which can be altered.
+const COLUMNS: &str = concat!("
+    SELECT relid, attnum, attname::text, atttypid, atttypmod, a.xmin::text::int8, array_position(key.columns, attnum),
+        CASE WHEN atttypid < 16384 THEN '{}' ELSE ARRAY(", type_parts!(), "
+            SELECT hashtext(e.oid || enumlabel::text) FROM parts JOIN pg_enum e ON enumtypid = parts.oid
             UNION ALL
             SELECT hashtext(string_agg(f.attnum::text, ',' ORDER BY f.attnum) || p.oid)
             FROM parts JOIN pg_type p USING (oid) JOIN pg_attribute f ON f.attrelid = p.typrelid
@@ -45,7 +51,10 @@ const COLUMNS: &str = "
             ORDER BY 1
         ) END,
         attnotnull AND NOT atthasdef, attgenerated::text, format_type(base.oid, -1),
-        CASE WHEN base.typtype = 'b' AND base.typnamespace <> 'pg_catalog'::regnamespace THEN base.typnamespace::regnamespace::text END
+        CASE WHEN base.typtype = 'b' AND base.typnamespace <> 'pg_catalog'::regnamespace THEN base.typnamespace::regnamespace::text END,
+        CASE WHEN atttypid < 16384 THEN '{}' ELSE ARRAY(", type_parts!(), "
+            SELECT hashtext(e.oid || '@' || e.xmin::text) FROM parts JOIN pg_enum e ON enumtypid = parts.oid ORDER BY 1
+        ) END
     FROM unnest($1::oid[]) AS given (relid) LEFT JOIN LATERAL (
         SELECT (indkey::int2[])[0:indnkeyatts - 1] AS columns FROM pg_index
         WHERE indrelid = relid AND indisunique AND indisvalid AND indimmediate AND indpred IS NULL AND indexprs IS NULL
@@ -58,7 +67,7 @@ const COLUMNS: &str = "
     JOIN pg_attribute a ON attrelid = relid AND attnum > 0 AND NOT attisdropped
     JOIN pg_type t ON t.oid = atttypid
     JOIN pg_type base ON base.oid = CASE t.typtype WHEN 'd' THEN t.typbasetype ELSE t.oid END
-    ORDER BY relid, attnum";
+    ORDER BY relid, attnum");
 const COLUMN_NAMES: &str = "
     SELECT attrelid, attname::text FROM pg_attribute WHERE attrelid = ANY ($1::oid[]) AND attnum > 0 AND NOT attisdropped";
 const TYPE: &str = "
@@ -145,6 +154,7 @@ impl Catalog {
                     version: row.get::<_, i64>(5) as u32,
                     key: row.get(6),
                     labels: row.get(7),
+                    label_versions: row.get(12),
                 },
                 is_required: row.get(8),
                 generated: row.get(9),
@@ -190,7 +200,8 @@ impl Catalog {
             let name = item.replace(r"\.", ".");
             let is_plain = name.chars().all(|c| c.is_alphanumeric() || "._".contains(c));
             let Some((label, column)) = name.rsplit_once('.').filter(|_| is_plain) else { continue };
-            let mut tables = inventory.captured.values().map(|captured| &captured.definition);
+            let mut tables =
+                inventory.topics.keys().flat_map(|oid| inventory.tables.ancestry(&inventory.tables.0[oid]));
             let Some(table) = tables.find(|table| is_same_name(&table.label(), label)) else { continue };
             if !self.column_names(table.oid).await?.values().any(|own| is_same_name(own, column))
                 && !self.exclusions.lock().former_columns().any(|own| is_same_name(&own.join("."), &name))

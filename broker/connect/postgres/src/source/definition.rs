@@ -24,9 +24,12 @@ pub(super) struct ColumnDefinition {
     /// Its place in the key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) key: Option<i32>,
-    /// A hash of each label of an enum, of the transaction that has named it, and of the fields of each composite type, that its type contains.
+    /// A hash of each label of an enum, and of the fields of each composite type, that its type contains.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) labels: Vec<i32>,
+    /// A hash of the transaction that has named each label, which shows one that was renamed and renamed back.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) label_versions: Vec<i32>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -147,6 +150,7 @@ impl Definition {
                     !is_same_type(old.type_oid, column.type_oid)
                         || is_rewritten && old.version != column.version
                         || old.labels.iter().any(|label| !column.labels.contains(label))
+                        || old.label_versions.iter().any(|version| !column.label_versions.contains(version))
                 }
                 None => {
                     column.number <= self.attributes

@@ -32,11 +32,22 @@ pub(super) struct Excluded {
     renamed_columns: BTreeMap<i16, [String; 3]>,
 }
 
-/// The excluded name of each renamed table and column, by its present one.
+/// The stored oid and the excluded name of each renamed table and column, by its present name.
 #[derive(Default)]
 struct FormerNames {
-    tables: BTreeMap<[String; 2], [String; 2]>,
-    columns: BTreeMap<[String; 3], [String; 3]>,
+    tables: BTreeMap<[String; 2], (u32, [String; 2])>,
+    /// With the column's number.
+    columns: BTreeMap<[String; 3], (u32, i16, [String; 3])>,
+}
+
+impl FormerNames {
+    fn add(&mut self, oid: u32, excluded: &Excluded) {
+        self.tables.extend(excluded.renamed.clone().zip(excluded.name.clone().map(|name| (oid, name))));
+        for (number, present) in &excluded.renamed_columns {
+            let former = excluded.columns.get(number);
+            self.columns.extend(former.map(|former| (present.clone(), (oid, *number, former.clone()))));
+        }
+    }
 }
 
 pub(super) fn partition(prefix: &str, oid: u32) -> Json {
@@ -50,7 +61,7 @@ pub(super) struct Exclusions {
     changed: BTreeSet<u32>,
     /// The partitions under an earlier `topic.prefix`, which are still to be removed.
     moved: Vec<Json>,
-    /// It is empty while the stored oids are known to be those of this database.
+    /// Those that this task has not met yet. They may have other oids now.
     former_names: FormerNames,
 }
 
@@ -61,6 +72,7 @@ impl Exclusions {
             let Some(oid) = partition["excluded"].as_str() else { continue };
             let oid = oid.parse().map_err(Error::task)?;
             let excluded = Excluded::deserialize(offset).map_err(Error::task)?;
+            exclusions.former_names.add(oid, &excluded);
             if partition["topic.prefix"] == context.config.text("topic.prefix") {
                 exclusions.by_oid.insert(oid, excluded);
             } else {
@@ -70,17 +82,6 @@ impl Exclusions {
             }
         }
         Ok(exclusions)
-    }
-
-    /// Also recognises renamed tables and columns by their present names, until the next batch is stored.
-    pub(super) fn distrust_oids(&mut self) {
-        for own in self.by_oid.values() {
-            self.former_names.tables.extend(own.renamed.clone().zip(own.name.clone()));
-            let columns = own.renamed_columns.iter();
-            self.former_names.columns.extend(
-                columns.filter_map(|(number, name)| Some((name.clone(), own.columns.get(number)?.clone()))),
-            );
-        }
     }
 
     /// The names under which columns were excluded.
@@ -106,8 +107,13 @@ impl Exclusions {
         has_topic: bool,
     ) -> Option<String> {
         let (is_listed, present) = (filters.exclude(&path), path.map(String::from));
-        let stored = self.by_oid.get(&oid).and_then(|excluded| excluded.name.as_ref());
-        let former = self.former_names.tables.get(&present).or(stored);
+        let by_name = self.former_names.tables.remove(&present).map(|(earlier, former)| {
+            self.edit(earlier, |excluded| {
+                _ = excluded.renamed.take_if(|name| earlier != oid && *name == present)
+            });
+            former
+        });
+        let former = by_name.as_ref().or_else(|| self.by_oid.get(&oid)?.name.as_ref());
         let former = former
             .filter(|[schema, name]| !is_listed && !has_topic && filters.exclude(&[schema, name]))
             .cloned();
@@ -127,8 +133,13 @@ impl Exclusions {
         path: [&str; 3],
     ) -> Option<String> {
         let (is_listed, present) = (filters.exclude_column(&path), path.map(String::from));
-        let stored = self.by_oid.get(&oid).and_then(|excluded| excluded.columns.get(&number));
-        let former = self.former_names.columns.get(&present).or(stored);
+        let by_name = self.former_names.columns.remove(&present).map(|(earlier, place, former)| {
+            if (earlier, place) != (oid, number) {
+                self.edit(earlier, |excluded| excluded.renamed_columns.retain(|_, name| *name != present));
+            }
+            former
+        });
+        let former = by_name.as_ref().or_else(|| self.by_oid.get(&oid)?.columns.get(&number));
         if former.is_none() && !is_listed {
             return None;
         }
@@ -203,7 +214,6 @@ impl Exclusions {
     }
 
     pub(super) fn store(&mut self, prefix: &str, batch: &mut SourceBatch) {
-        self.former_names = FormerNames::default();
         for partition in self.moved.drain(..) {
             batch.set_offset(&partition, Json::Null);
         }

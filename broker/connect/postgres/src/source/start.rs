@@ -76,9 +76,6 @@ async fn prepare(
         }
     };
     let may_publish = !matches!(stage, Stage::Adopted);
-    if loss.is_some() || matches!(stage, Stage::Fresh) {
-        catalog.exclusions.lock().distrust_oids();
-    }
     let inventory = Inventory::complete(catalog, &|topic| tracker.owner(topic), may_publish).await?;
     if let Some(why) = inventory.excluded_keys.values().next().filter(|_| !matches!(stage, Stage::Running)) {
         return Err(why.clone().into());
