@@ -14,6 +14,7 @@ from support.json_lines import JsonProcess, NoResponse
 from support.processes import Processes
 
 from suites.streams.cases import Case, Record
+from suites.streams.cases import inputs as sources
 from suites.streams.generate import generate
 from suites.streams.inputs import Inputs
 
@@ -82,6 +83,24 @@ def java_misses_a_sliding_window(case: Case, expected: list[Record], outputs: li
     return shared == expected != outputs
 
 
+def java_misses_a_deletion(case: Case, expected: list[Record], outputs: list[Record]) -> bool:
+    """Whether Java only keeps results of a join by foreign key after one deletion has changed both sides: a documented difference."""
+    last = case.records[-1]
+    reached: set[str] = set()
+    for step in case.steps:
+        if reached.intersection(sources(step)) or "from" not in step and step["topic"] == last["topic"]:
+            reached.add(step["name"])
+    joins = [step for step in case.steps if "foreign_key" in step and step["kind"] == "inner"]
+    rows = {(output["topic"], output["key"]): output["value"] for output in expected}
+
+    def is_missed(output: Record) -> bool:
+        is_final_tombstone = output["value"] is None and output["after"] == len(case.records) - 1
+        return is_final_tombstone and rows.get((output["topic"], output["key"])) is not None
+
+    changes_both_sides = last["value"] is None and any(reached.issuperset(sources(join)) for join in joins)
+    return changes_both_sides and [output for output in outputs if not is_missed(output)] == expected != outputs
+
+
 class Comparison:
     def __init__(self, ours: Interpreter, java: Interpreter | None = None) -> None:
         self.ours = ours
@@ -123,9 +142,11 @@ class Comparison:
         case, expected = until_difference(case, expected, response)
         if self.java:
             case, expected = self.shrunk(self.java, case)
-        if java_misses_a_sliding_window(case, expected, self.ours.run(case).get("outputs", [])):
-            print(f"case {self.different.pop()} is compared only up to a sliding window that Java misses", flush=True)
-            return
+        outputs = self.ours.run(case).get("outputs", [])
+        for what, is_missed in (("a sliding window", java_misses_a_sliding_window), ("a deletion", java_misses_a_deletion)):
+            if is_missed(case, expected, outputs):
+                print(f"case {self.different.pop()} is compared only up to {what} that Java misses", flush=True)
+                return
         print(f"case {number} differs; `outputs` are Java's:\n{as_line(case, expected, ottla=self.ours.run(case))}", flush=True)
 
     def conclude(self) -> str:
