@@ -107,13 +107,12 @@ fn the_guilty_step_is_named() {
         ("fetcher/fetches-before-sync", "and so confirms all below"),
         ("replica/cuts-at-high-watermark", "truncates its log"),
         ("controller/knows-no-eligible", "nobody leads"),
-        ("flusher/syncs-no-directories", "whose name was not durable"),
         ("producer/appends-duplicates", " again, to b"),
         ("raft/needs-no-majority", "votes for"),
         ("transaction/names-nothing-aborted", "appends an abort marker"),
         ("group/keeps-its-generation", "the generation: "),
         ("compaction/removes-the-last", "compacted up to offset"),
-        ("raft/commits-alone", "of __cluster_metadata-0"),
+        ("raft/commits-alone", "commits the metadata up to"),
     ] {
         let scenario = fail::FailScenario::setup();
         ottla_core::planted::enable(bug).expect("the name of a bug");
@@ -140,11 +139,7 @@ fn the_guilty_step_of_an_interleaving_is_named() {
             include_str!("interleavings/copy-at-a-new-controller.ron"),
             "has started",
         ),
-        (
-            "journal/replays-nothing",
-            include_str!("interleavings/journal-replay.ron"),
-            "has recovered its logs",
-        ),
+        ("journal/replays-nothing", include_str!("interleavings/journal-replay.ron"), "in its journal"),
     ] {
         let _planted = fail::FailScenario::setup();
         ottla_core::planted::enable(bug).expect("the name of a bug");

@@ -45,11 +45,8 @@ impl Checker<'_> {
                 verdict = self.recover_image(node, image, &durable, Some(after)).await;
             }
             if let Err(why) = verdict {
-                self.found.get_or_insert(
-                    Violation::new(format!("RECOVERY-1: node {node}, image {number}: {why}"))
-                        .node(node)
-                        .at(self.world.elapsed()),
-                );
+                let violation = why.reworded(|why| format!("RECOVERY-1: node {node}, image {number}: {why}"));
+                self.found.get_or_insert(violation.node(node).at(self.world.elapsed()));
             }
         }
     }
@@ -60,7 +57,7 @@ impl Checker<'_> {
         image: Disks,
         durable: &[DurableLog],
         loses_power: Option<Duration>,
-    ) -> Result<(), String> {
+    ) -> Result<(), Violation> {
         let world = self.world;
         let id = |durable: &DurableLog| PartitionId { topic: durable.topic_id, index: durable.partition.1 };
         let partitions: Vec<_> =
@@ -91,7 +88,9 @@ impl Checker<'_> {
             world.sleep(Duration::from_millis(1)).await;
         }
         world.crash(IMAGE, Crash::Process).await;
-        let recovered = recovered.ok_or("it is not recovered within ten seconds")??;
+        let recovered = recovered
+            .unwrap_or_else(|| Err("it is not recovered within ten seconds".into()))
+            .map_err(Violation::new)?;
         let must_sync = self.plan.flush == Flush::Each;
         let ends_tiering = self.plan.tiering.is_some_and(|tiering| 0 < tiering.off_at_ms);
         durable.iter().try_for_each(|durable| {
@@ -106,11 +105,14 @@ fn check_recovered(
     log: Option<&RecoveredLog>,
     must_sync: bool,
     ends_tiering: bool,
-) -> Result<(), String> {
+) -> Result<(), Violation> {
     let (topic, index) = &durable.partition;
+    let wrong = |offset: Offset, what: String| {
+        Err(Violation::new(format!("{topic}-{index} {what}")).partition_of(topic, index).offset(offset))
+    };
     let Some(log) = log else {
-        let has_any = must_sync && durable.units.iter().any(|unit| unit.end <= durable.end);
-        return if has_any { Err(format!("{topic}-{index} is gone")) } else { Ok(()) };
+        let lost = durable.units.iter().find(|unit| must_sync && unit.end <= durable.end);
+        return lost.map_or(Ok(()), |unit| wrong(unit.base, "is gone".into()));
     };
     // A follower that restarts at its leader's log start checkpoints that offset before it removes its own records.
     let has_restarted = log.start == log.end && Some(log.start) <= durable.restarts_up_to;
@@ -119,7 +121,7 @@ fn check_recovered(
     let lost = lasting.find(|unit| must_sync && (log.end < unit.end || unit.end <= log.start));
     if let Some(unit) = lost {
         let (start, end) = (log.start, log.end);
-        return Err(format!("{topic}-{index} goes from {start} to {end}, and {unit:?} was durable"));
+        return wrong(unit.base, format!("goes from {start} to {end}, and {unit:?} was durable"));
     }
     // The log start is checkpointed later than it advances in memory.
     let local_start =
@@ -135,7 +137,7 @@ fn check_recovered(
         match known.next() {
             Some(unit) if unit.agrees(&found) => {}
             Some(unit) if durable.end < unit.end => return Ok(()),
-            Some(unit) => return Err(format!("{topic}-{index} has {found:?} where {unit:?} was")),
+            Some(unit) => return wrong(unit.base, format!("has {found:?} where {unit:?} was")),
             None => return Ok(()),
         }
     }
