@@ -11,8 +11,7 @@ use tokio_postgres::types::Type;
 use super::exclusions::Exclusions;
 use super::{
     definition::ColumnDefinition,
-    hierarchy::Hierarchy,
-    inventory::Inventory,
+    hierarchy::{Hierarchy, Node},
     pgoutput::{Relation, RelationColumn},
     settings::{self, Filters},
     table::{Column, Table},
@@ -193,16 +192,16 @@ impl Catalog {
         self.filters.check_exclusions(&paths).map_err(Error::task)
     }
 
-    /// Fails if `column.exclude.list` names a column that a captured table lacks. It may be misspelled, or have been renamed
+    /// Fails if `column.exclude.list` names a column that one of these tables lacks. It may be misspelled, or have been renamed
     /// before this connector knew it.
-    pub(super) async fn require_excluded_columns(&self, inventory: &Inventory) -> Result<()> {
+    pub(super) async fn require_excluded_columns(&self, tables: &[&Node]) -> Result<()> {
         for item in self.context.config.list("column.exclude.list") {
             let name = item.replace(r"\.", ".");
             let is_plain = name.chars().all(|c| c.is_alphanumeric() || "._".contains(c));
             let Some((label, column)) = name.rsplit_once('.').filter(|_| is_plain) else { continue };
-            let mut tables =
-                inventory.topics.keys().flat_map(|oid| inventory.tables.ancestry(&inventory.tables.0[oid]));
-            let Some(table) = tables.find(|table| is_same_name(&table.label(), label)) else { continue };
+            let Some(table) = tables.iter().find(|table| is_same_name(&table.label(), label)) else {
+                continue;
+            };
             if !self.column_names(table.oid).await?.values().any(|own| is_same_name(own, column))
                 && !self.exclusions.lock().former_columns().any(|own| is_same_name(&own.join("."), &name))
             {

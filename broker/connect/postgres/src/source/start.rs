@@ -81,7 +81,9 @@ async fn prepare(
         return Err(why.clone().into());
     }
     if matches!(stage, Stage::Fresh) {
-        catalog.require_excluded_columns(&inventory).await?;
+        let tables =
+            inventory.topics.keys().flat_map(|oid| inventory.tables.ancestry(&inventory.tables.0[oid]));
+        catalog.require_excluded_columns(&Vec::from_iter(tables)).await?;
     }
     // Later on, one table must not stop the others, whose slot would fill the server's disk.
     let is_named =
