@@ -34,7 +34,7 @@ pub struct Plain;
 
 impl<T: Data> Format<T> for Plain {
     fn decode(&self, bytes: Option<&[u8]>) -> Result<T, DecodeError> {
-        decode_nullable(bytes).map_err(DecodeError::Invalid)
+        decode_nullable(bytes, false).map_err(DecodeError::Invalid)
     }
 
     fn encode(&self, value: &T, out: &mut Vec<u8>) -> Result<bool, BoxError> {

@@ -20,11 +20,11 @@ fn write_part(value: &impl Data, out: &mut Vec<u8>) -> Result<(), BoxError> {
     Ok(())
 }
 
-fn read_part<T: Data>(bytes: &mut &[u8]) -> Result<T, BoxError> {
+fn read_part<T: Data>(bytes: &mut &[u8], is_stored: bool) -> Result<T, BoxError> {
     const TRUNCATED: &str = "a tuple or a collection is truncated";
     let length = i32::decode(bytes.split_off(..4).ok_or(TRUNCATED)?)?;
     let part = usize::try_from(length).ok().map(|length| bytes.split_off(..length).ok_or(TRUNCATED));
-    decode_nullable(part.transpose()?)
+    decode_nullable(part.transpose()?, is_stored)
 }
 
 macro_rules! tuples {
@@ -35,8 +35,12 @@ macro_rules! tuples {
                 Ok(())
             }
 
-            fn decode(mut bytes: &[u8]) -> Result<Self, BoxError> {
-                let tuple = ($(read_part::<$part>(&mut bytes)?),*);
+            fn decode(bytes: &[u8]) -> Result<Self, BoxError> {
+                Self::decode_part(bytes, false)
+            }
+
+            fn decode_part(mut bytes: &[u8], is_stored: bool) -> Result<Self, BoxError> {
+                let tuple = ($(read_part::<$part>(&mut bytes, is_stored)?),*);
                 if bytes.is_empty() { Ok(tuple) } else { Err("it has more parts than the tuple".into()) }
             }
 
@@ -51,17 +55,18 @@ tuples!((A 0, B 1) (A 0, B 1, C 2) (A 0, B 1, C 2, D 3) (A 0, B 1, C 2, D 3, E 4
 
 fn read_items<T, C: FromIterator<T>>(
     mut bytes: &[u8],
-    read: fn(&mut &[u8]) -> Result<T, BoxError>,
+    is_stored: bool,
+    read: fn(&mut &[u8], bool) -> Result<T, BoxError>,
 ) -> Result<C, BoxError> {
-    std::iter::from_fn(|| (!bytes.is_empty()).then(|| read(&mut bytes))).collect()
+    std::iter::from_fn(|| (!bytes.is_empty()).then(|| read(&mut bytes, is_stored))).collect()
 }
 
 fn write_entry((key, value): (&impl Data, &impl Data), out: &mut Vec<u8>) -> Result<(), BoxError> {
     write_part(key, out).and_then(|()| write_part(value, out))
 }
 
-fn read_entry<K: Data, V: Data>(bytes: &mut &[u8]) -> Result<(K, V), BoxError> {
-    Ok((read_part(bytes)?, read_part(bytes)?))
+fn read_entry<K: Data, V: Data>(bytes: &mut &[u8], is_stored: bool) -> Result<(K, V), BoxError> {
+    Ok((read_part(bytes, is_stored)?, read_part(bytes, is_stored)?))
 }
 
 /// Writes items in the order of their bytes, so that equal collections have equal bytes.
@@ -97,7 +102,11 @@ macro_rules! collections {
             }
 
             fn decode(bytes: &[u8]) -> Result<Self, BoxError> {
-                read_items(bytes, $read)
+                Self::decode_part(bytes, false)
+            }
+
+            fn decode_part(bytes: &[u8], is_stored: bool) -> Result<Self, BoxError> {
+                read_items(bytes, is_stored, $read)
             }
 
             fn encoding_name() -> String {

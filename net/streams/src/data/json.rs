@@ -2,7 +2,7 @@
 
 use serde::{Serialize, de::DeserializeOwned};
 
-use super::{Data, finite::Finite, shape};
+use super::{Data, finite::Finite, lost_field, shape};
 use crate::BoxError;
 
 /// Makes a serde type [`Data`], encoded as JSON: `impl Json for Order {}`.
@@ -25,6 +25,14 @@ impl<T: Json> Data for T {
 
     fn decode(bytes: &[u8]) -> Result<T, BoxError> {
         Ok(serde_json::from_slice(bytes)?)
+    }
+
+    fn decode_part(bytes: &[u8], is_stored: bool) -> Result<T, BoxError> {
+        let value = T::decode(bytes)?;
+        if is_stored && let Some(name) = lost_field::find(bytes, &value)? {
+            return Err(format!("a row has the field {name}, which the type would drop").into());
+        }
+        Ok(value)
     }
 
     fn encoding_name() -> String {

@@ -3,6 +3,7 @@
 mod composite;
 mod finite;
 mod json;
+mod lost_field;
 mod sample;
 mod shape;
 
@@ -34,6 +35,13 @@ pub trait Data: Clone + Send + Sync + 'static {
     /// # Errors
     /// The bytes are no such value.
     fn decode(bytes: &[u8]) -> Result<Self, BoxError>;
+
+    /// Reads a record or a stored row, or a part of one. A record may have fields that the type ignores, but a row must lose none.
+    #[doc(hidden)]
+    #[inline]
+    fn decode_part(bytes: &[u8], _is_stored: bool) -> Result<Self, BoxError> {
+        Self::decode(bytes)
+    }
 
     /// The value that null stands for, if there is one.
     fn null() -> Option<Self> {
@@ -168,8 +176,12 @@ impl<T: Data> Data for Option<T> {
         self.as_ref().map_or(Ok(()), |value| value.encode(out))
     }
 
-    fn decode(bytes: &[u8]) -> Result<Option<T>, BoxError> {
-        T::decode(bytes).map(Some)
+    fn decode(bytes: &[u8]) -> Result<Self, BoxError> {
+        Self::decode_part(bytes, false)
+    }
+
+    fn decode_part(bytes: &[u8], is_stored: bool) -> Result<Self, BoxError> {
+        T::decode_part(bytes, is_stored).map(Some)
     }
 
     fn null() -> Option<Option<T>> {
@@ -206,10 +218,14 @@ impl<K: Data> Data for Windowed<K> {
         self.start.encode(out)
     }
 
-    fn decode(bytes: &[u8]) -> Result<Windowed<K>, BoxError> {
+    fn decode(bytes: &[u8]) -> Result<Self, BoxError> {
+        Self::decode_part(bytes, false)
+    }
+
+    fn decode_part(bytes: &[u8], is_stored: bool) -> Result<Self, BoxError> {
         let (key, times) = bytes.split_last_chunk::<16>().ok_or("a windowed key takes at least 16 bytes")?;
         Ok(Windowed {
-            key: K::decode(key)?,
+            key: K::decode_part(key, is_stored)?,
             end: i64::decode(&times[..8])?,
             start: i64::decode(&times[8..])?,
         })
@@ -220,9 +236,9 @@ impl<K: Data> Data for Windowed<K> {
     }
 }
 
-pub(crate) fn decode_nullable<T: Data>(bytes: Option<&[u8]>) -> Result<T, BoxError> {
+pub(crate) fn decode_nullable<T: Data>(bytes: Option<&[u8]>, is_stored: bool) -> Result<T, BoxError> {
     match bytes {
-        Some(bytes) => T::decode(bytes),
+        Some(bytes) => T::decode_part(bytes, is_stored),
         None => T::null().ok_or_else(|| "it is null, which needs an Option as its type".into()),
     }
 }

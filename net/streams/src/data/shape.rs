@@ -3,6 +3,7 @@
 use std::{any::type_name, fmt, panic::catch_unwind};
 
 use serde::de::{self, DeserializeOwned, DeserializeSeed, Visitor, value::StrDeserializer};
+use serde_json::Value;
 
 use super::sample::Sample;
 
@@ -43,7 +44,7 @@ const DEPTH_MAX: usize = 32;
 
 /// A way into a type.
 #[derive(Clone, Copy)]
-enum Step {
+pub(super) enum Step {
     /// A field or a variant.
     Member(&'static str),
     /// The items of a list, or the values of a map.
@@ -287,18 +288,47 @@ fn labelled(label: &str, (asked, members): &(Asked, Vec<String>)) -> Vec<String>
     std::iter::once(format!("{label}: {asked}")).chain(members).collect()
 }
 
+fn ask<T: DeserializeOwned>(path: &[Step]) -> Asked {
+    // The type's own code may panic on a value that was made up.
+    catch_unwind(|| T::deserialize(Probe(path)).err()).ok().flatten().unwrap_or(Asked::Kind("value"))
+}
+
 /// Such as `integer`, `enum {Open, Closed}` or `struct {name: string, items: list, items/*: struct, items/*/count: integer}`.
 pub(super) fn of<T: DeserializeOwned>() -> String {
-    // The type's own code may panic on a value that was made up.
-    let ask = |path: &[Step]| {
-        catch_unwind(|| T::deserialize(Probe(path)).err()).ok().flatten().unwrap_or(Asked::Kind("value"))
-    };
-    let asked = ask(&[]);
+    let asked = ask::<T>(&[]);
     if let Asked::Kind(kind) = asked {
         return kind.into();
     }
-    let members = Description { ask: &ask, path: Vec::new(), outer: Vec::new() }.members(&asked);
+    let members = Description { ask: &ask::<T>, path: Vec::new(), outer: Vec::new() }.members(&asked);
     format!("{asked} {{{}}}", members.join(", "))
+}
+
+/// Whether the description has a part that could be any `value`, such as a flattened struct or an untagged enum.
+pub(super) fn is_incomplete<T: DeserializeOwned>() -> bool {
+    let description = of::<T>();
+    description == "value" || description.contains(": value")
+}
+
+/// Removes the fields that a described struct does not have from `json`, which is at `path` in a `T`.
+pub(super) fn remove_unknown_fields<T: DeserializeOwned>(path: &mut Vec<Step>, json: &mut Value) {
+    let members: Vec<(Step, &mut Value)> = match (ask::<T>(path), json) {
+        (Asked::Struct(names) | Asked::Enum(names), Value::Object(fields)) => {
+            let step = |name: &str| names.iter().find(|own| **own == name).map(|own| Step::Member(own));
+            fields.retain(|name, _| step(name).is_some());
+            fields.iter_mut().filter_map(|(name, value)| Some((step(name)?, value))).collect()
+        }
+        (Asked::Map(_), Value::Object(entries)) => {
+            entries.values_mut().map(|value| (Step::Item, value)).collect()
+        }
+        (Asked::List, Value::Array(items)) => items.iter_mut().map(|item| (Step::Item, item)).collect(),
+        (Asked::Tuple(..), Value::Array(parts)) => (0..).map(Step::Part).zip(parts).collect(),
+        _ => return,
+    };
+    for (step, member) in members.into_iter().filter(|(_, member)| member.is_object() || member.is_array()) {
+        path.push(step);
+        remove_unknown_fields::<T>(path, member);
+        path.pop();
+    }
 }
 
 #[cfg(test)]

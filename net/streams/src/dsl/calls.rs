@@ -47,7 +47,7 @@ fn nullable_bytes(value: &impl Data) -> Result<Option<Bytes>> {
 }
 
 fn stored<T: Data>(bytes: Option<&[u8]>) -> Result<T> {
-    decode_nullable(bytes).map_err(|why| Error::unreadable(std::any::type_name::<T>(), &why))
+    decode_nullable(bytes, true).map_err(|why| Error::unreadable(std::any::type_name::<T>(), &why))
 }
 
 /// Each of these calls its function with a copy of each record, and emits the results in the order of the records. A call that fails,

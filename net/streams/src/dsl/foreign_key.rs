@@ -118,7 +118,7 @@ impl<V: Data> Data for Replaced<V> {
 
     fn decode(bytes: &[u8]) -> Result<Replaced<V>, BoxError> {
         let (hash, row) = bytes.split_first_chunk::<16>().ok_or("a replaced row is truncated")?;
-        Ok(Replaced { hash: *hash, row: (*hash != DELETED).then(|| V::decode(row)).transpose()? })
+        Ok(Replaced { hash: *hash, row: (*hash != DELETED).then(|| V::decode_part(row, true)).transpose()? })
     }
 }
 

@@ -19,7 +19,7 @@ pub(crate) fn encoded<T: Data>(value: &T) -> Result<Buffer> {
 
 /// Reads what a store holds.
 pub(crate) fn decoded<T: Data>(bytes: &[u8]) -> Result<T> {
-    T::decode(bytes).map_err(|why| Error::unreadable(std::any::type_name::<T>(), &why))
+    T::decode_part(bytes, true).map_err(|why| Error::unreadable(std::any::type_name::<T>(), &why))
 }
 
 impl Buffer {

@@ -118,6 +118,43 @@ fn a_json_field_may_be_added_but_not_removed() {
 }
 
 #[test]
+fn a_row_is_refused_if_a_flattened_struct_would_lose_a_field() {
+    #[derive(Clone, Default, Serialize, Deserialize)]
+    struct Flat<T> {
+        #[serde(flatten)]
+        inner: T,
+    }
+    #[derive(Clone, Default, Serialize, Deserialize)]
+    struct Old {
+        count: Option<i64>,
+    }
+    #[derive(Clone, Default, Serialize, Deserialize)]
+    struct Renamed {
+        total: Option<i64>,
+    }
+    #[derive(Clone, Default, Serialize, Deserialize)]
+    struct Aliased {
+        #[serde(alias = "count")]
+        total: Option<i64>,
+    }
+    impl Json for Flat<Old> {}
+    impl Json for Flat<Renamed> {}
+    impl Json for Flat<Aliased> {}
+    macro_rules! counting {
+        ($type:ty, $field:ident) => {
+            aggregate::<(Flat<$type>, i8)>(
+                |(all, _)| *all.inner.$field.get_or_insert(0) += 1,
+                |(all, _)| all.inner.$field.unwrap().to_string(),
+            )
+        };
+    }
+    let site = deployed(&counting!(Old, count));
+    let failure = site.failure(site.instance(&counting!(Renamed, total), site.config("a")));
+    assert_says(failure, &["stored state cannot be decoded", "the field count"]);
+    assert_eq!(site.run_until(&counting!(Aliased, total), site.config("a"), 2), ["k=1", "k=2"]);
+}
+
+#[test]
 fn an_accepted_change_is_remembered() {
     let (site, unsigned) = (deployed(&count()), aggregate::<u64>(|count| *count += 1, u64::to_string));
     assert_says(site.failure(site.instance(&unsigned, site.config("a"))), &["accept_changed_stores"]);
