@@ -56,7 +56,7 @@ def excluded_heir(copy: Copy) -> None:
 
 
 def later_excluded_key(copy: Copy) -> None:
-    copy.start(source={"column.exclude.list": "public.people.ssn"})
+    copy.start(source={"column.exclude.list": "(public.people.ssn)"})
     copy.origin.run("create table people (ssn text primary key); insert into people values ('hidden')")
     copy.worker.wait_for_trace(copy.source, "RUNNING", r"public\.people\.ssn would be published")
     copy.origin.run("insert into people values ('hidden too'); insert into items values (2)")

@@ -4,6 +4,7 @@ from suites.connect import events
 from suites.connect.copies import ITEMS, Copy
 
 SECRETS = {"column.exclude.list": "public.items.v", "table.exclude.list": "public.vault"}
+MISSING = "these excluded names match no table or column"
 STILL_EXCLUDED = (r"items\.w \(was public\.items\.v\)", r"safe \(was public\.vault\)")
 
 
@@ -58,9 +59,8 @@ def secrets_with_new_prefix(copy: Copy) -> None:
     copy.worker.wait_for_trace(copy.source, "RUNNING", *STILL_EXCLUDED)
 
 
-def secrets_after_a_dump(copy: Copy) -> None:
-    """As after the load of a dump, the tables have other oids, and there is no slot."""
-    rename_secrets(copy)
+def load_dump(copy: Copy) -> None:
+    """Resumes the stopped source as after the load of a dump: the tables have other oids, and there is no slot."""
     copy.origin.run(
         """drop table items, safe; create table items (id int primary key, w text); create table safe (like items including all);
         insert into items values (3, 'hidden'); insert into safe values (3, 'hidden')"""
@@ -73,17 +73,51 @@ def secrets_after_a_dump(copy: Copy) -> None:
     copy.processes.eventually(drop_slot)
     copy.put_source({**SECRETS, "snapshot.mode": "when_needed"})
     copy.resume(copy.source)
+
+
+def secrets_after_a_dump(copy: Copy) -> None:
+    rename_secrets(copy)
+    load_dump(copy)
     copy.processes.eventually(lambda: assert_has_event(copy, copy.topic(), 3))
     assert_no_secret(copy)
     copy.worker.wait_for_trace(copy.source, "RUNNING", *STILL_EXCLUDED)
 
 
-def missing_excluded_column(copy: Copy) -> None:
-    copy.origin.run(ITEMS)
-    copy.put_source({"column.exclude.list": "public.items.ssn"})
-    copy.worker.wait_for_trace(copy.source, "FAILED", "has no column ssn")
-    copy.put_source({"column.exclude.list": "(public.items.ssn)"})
+def unseen_renames_before_a_dump(copy: Copy) -> None:
+    copy.origin.run(f"{ITEMS}; create table vault (like items including all)")
+    copy.put_source(SECRETS)
+    copy.changes(1)
+    copy.worker.stop_connector(copy.source)
+    copy.origin.run("alter table vault rename to safe")
+    load_dump(copy)
+    copy.worker.wait_for_trace(copy.source, "FAILED", MISSING, r"public\.vault \(table", r"public\.items\.v \(column")
+    copy.put_source(
+        {"column.exclude.list": "public.items.w", "table.exclude.list": "public.safe", "snapshot.mode": "when_needed"}
+    )
+    copy.processes.eventually(lambda: assert_has_event(copy, copy.topic(), 3))
+    assert_no_secret(copy)
+
+
+def missing_excluded_names(copy: Copy) -> None:
+    """A view often keeps the old name of a renamed table."""
+    copy.origin.run(
+        f"""{ITEMS}; create view vault as select * from items;
+        create table whole (id int primary key) partition by range (id); create table part partition of whole default"""
+    )
+    columns = ["public.items.ssn", "public.whole.ssn", "public.people.ssn", "public.ssn"]
+    missing = {"schema": ["audit"], "table": ["public.vault"], "column": columns}
+    for level, names in missing.items():
+        copy.put_source({f"{level}.exclude.list": ",".join(names)})
+        copy.worker.wait_for_trace(copy.source, "FAILED", MISSING, *(rf"{name} \({level}" for name in names))
+    assert copy.topic() not in copy.broker.admin.partition_counts(), "a table is published"
+    copy.put_source(
+        {
+            "schema.exclude.list": "(audit),pg_catalog",
+            "table.exclude.list": "(public.vault),public.tmp_.*",
+            "column.exclude.list": "(public.items.ssn)",
+        }
+    )
     copy.changes(1)
 
 
-CASES = (renamed_secrets, secrets_with_new_prefix, secrets_after_a_dump, missing_excluded_column)
+CASES = (renamed_secrets, secrets_with_new_prefix, secrets_after_a_dump, unseen_renames_before_a_dump, missing_excluded_names)

@@ -11,9 +11,9 @@ use tokio_postgres::types::Type;
 use super::exclusions::Exclusions;
 use super::{
     definition::ColumnDefinition,
-    hierarchy::{Hierarchy, Node},
+    hierarchy::Hierarchy,
     pgoutput::{Relation, RelationColumn},
-    settings::{self, Filters},
+    settings::{self, ExcludeItem, Filters},
     table::{Column, Table},
 };
 use crate::{connection::Session, types::Mapping};
@@ -80,11 +80,6 @@ pub(super) fn excluded_key(schema: &str, table: &str, column: &str) -> Error {
         "the excluded column {schema}.{table}.{column} would be published in the key: give the table a primary key without it, exclude the \
          table, or take the column out of column.exclude.list"
     ))
-}
-
-/// As in the lists, case does not matter.
-fn is_same_name(one: &str, other: &str) -> bool {
-    one.to_lowercase() == other.to_lowercase()
 }
 
 pub(super) struct CatalogColumn {
@@ -174,7 +169,7 @@ impl Catalog {
     }
 
     /// Returns the items of the exclude lists that match nothing, or fails if one is not a full name.
-    pub(super) async fn check_exclusions(&self, tables: &Hierarchy) -> Result<Vec<String>> {
+    pub(super) async fn check_exclusions(&self, tables: &Hierarchy) -> Result<Vec<ExcludeItem>> {
         let mut columns = Vec::new();
         if self.context.config.get("column.exclude.list").is_some() {
             let oids = Vec::from_iter(tables.0.keys().copied());
@@ -190,28 +185,6 @@ impl Catalog {
             paths.push(vec![table.schema.as_str(), table.name.as_str(), row.get::<_, &str>(1)]);
         }
         self.filters.check_exclusions(&paths).map_err(Error::task)
-    }
-
-    /// Fails if `column.exclude.list` names a column that one of these tables lacks. It may be misspelled, or have been renamed
-    /// before this connector knew it.
-    pub(super) async fn require_excluded_columns(&self, tables: &[&Node]) -> Result<()> {
-        for item in self.context.config.list("column.exclude.list") {
-            let name = item.replace(r"\.", ".");
-            let is_plain = name.chars().all(|c| c.is_alphanumeric() || "._".contains(c));
-            let Some((label, column)) = name.rsplit_once('.').filter(|_| is_plain) else { continue };
-            let Some(table) = tables.iter().find(|table| is_same_name(&table.label(), label)) else {
-                continue;
-            };
-            if !self.column_names(table.oid).await?.values().any(|own| is_same_name(own, column))
-                && !self.exclusions.lock().former_columns().any(|own| is_same_name(&own.join("."), &name))
-            {
-                return Err(Error::task(format_args!(
-                    "{label} has no column {column}, which column.exclude.list names: write its present name, or ({item}) in \
-                     parentheses if it is yet to be added"
-                )));
-            }
-        }
-        Ok(())
     }
 
     fn base_mapping(&self, name: &str, modifier: i32) -> Option<Mapping> {

@@ -84,9 +84,16 @@ impl Exclusions {
         Ok(exclusions)
     }
 
-    /// The names under which columns were excluded.
-    pub(super) fn former_columns(&self) -> impl Iterator<Item = &[String; 3]> {
-        self.by_oid.values().flat_map(|excluded| excluded.columns.values())
+    /// Whether `name`, in lower case, is a former name of an excluded schema, table or column that is still known.
+    pub(super) fn follows(&self, name: &str, exists: impl Fn(u32) -> bool) -> bool {
+        self.by_oid.iter().filter(|(oid, _)| exists(**oid)).any(|(_, excluded)| {
+            let covers = |[schema, table]: &[String; 2]| {
+                schema.to_lowercase() == name
+                    || format!("{name}.").starts_with(&format!("{schema}.{table}.").to_lowercase())
+            };
+            excluded.name.as_ref().is_some_and(covers)
+                || excluded.columns.values().any(|column| column.join(".").to_lowercase() == name)
+        })
     }
 
     fn edit(&mut self, oid: u32, change: impl FnOnce(&mut Excluded)) {
@@ -205,6 +212,11 @@ impl Exclusions {
         withheld
     }
 
+    /// Leaves only the names to follow. Another server may have given the same oids to other tables.
+    pub(super) fn forget_oids(&mut self) {
+        self.changed.extend(std::mem::take(&mut self.by_oid).into_keys());
+    }
+
     pub(super) fn forget_dropped(&mut self, exists: impl Fn(u32) -> bool) {
         for oid in
             Vec::from_iter(self.by_oid.keys().rev().copied().filter(|oid| !exists(*oid)).skip(DROPPED_MAX))
@@ -226,6 +238,20 @@ impl Exclusions {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn on_another_server_an_exclusion_is_followed_only_by_name() {
+        let filters = Filters::new(&[("column.exclude.list", "s.t.ssn")].into_iter().collect()).unwrap();
+        let mut exclusions = Exclusions::default();
+        exclusions.follow_column(&filters, 7, 2, ["s", "t", "ssn"]);
+        exclusions.follow_column(&filters, 7, 2, ["s", "t", "tax"]);
+        exclusions.former_names.add(7, &exclusions.by_oid[&7]);
+        exclusions.forget_oids();
+        assert_eq!(exclusions.follow_column(&filters, 7, 2, ["s", "other", "name"]), None);
+        assert!(!exclusions.follows("s.t.ssn", |_| true));
+        assert_eq!(exclusions.follow_column(&filters, 8, 2, ["s", "t", "tax"]).unwrap(), "s.t.ssn");
+        assert!(exclusions.follows("s.t.ssn", |oid| oid == 8));
+    }
 
     #[test]
     fn a_column_is_withheld_under_every_name_that_it_may_have_had() {

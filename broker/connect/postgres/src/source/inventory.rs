@@ -12,6 +12,7 @@ use super::{
     hierarchy::{Hierarchy, Node},
     pgoutput::{Relation, RelationColumn},
     publication::{Alteration, Entry, Publication},
+    settings::ExcludeItem,
     table::topic_of,
     view::{LOG_END, VIEW, View},
 };
@@ -108,6 +109,8 @@ pub(super) struct Inventory {
     pub(super) excluded_keys: BTreeMap<u32, String>,
     /// The tables that are excluded under their present or a former name, by oid.
     pub(super) excluded: BTreeSet<u32>,
+    /// The items of the exclude lists that match no present name.
+    pub(super) unmatched_exclusions: Vec<ExcludeItem>,
     /// The included tables that the publication lacks and could have, by oid.
     pub(super) unpublished: BTreeSet<u32>,
     /// The tables whose updates PostgreSQL would refuse if they were published, by oid. Only a managed publication avoids them.
@@ -133,7 +136,6 @@ struct Findings {
     unpublished: BTreeSet<String>,
     colliding: BTreeSet<String>,
     renamed: BTreeSet<String>,
-    idle_exclusions: Vec<String>,
 }
 
 struct Survey<'a> {
@@ -365,7 +367,7 @@ impl<'a> Survey<'a> {
             ("key", warning("these tables have no primary key, or a deferrable one, so their events have no key and no order: add an ordinary one", listed(keyless))),
             ("unpublished", warning(&format!("these included tables are not captured, because the publication {name} does not send them under their names: add them to it, or exclude them. PostgreSQL cannot publish an unlogged or foreign table"), listed(findings.unpublished))),
             ("unmatched", warning("these items of table.include.list match no table; write SCHEMA.TABLE", listed(self.catalog.filters.unmatched(&labels)))),
-            ("exclusions", warning("these items of the exclude lists match no table or column; check their spelling", listed(findings.idle_exclusions))),
+            ("exclusions", warning("these items of the exclude lists match no table or column; check their spelling", listed(inventory.unmatched_exclusions.iter().map(ToString::to_string)))),
             ("excluded key", warning("some tables are not captured", listed(inventory.excluded_keys.values()))),
             ("collision", warning("these tables are not captured, because another one has the same topic: rename them, or capture them with a second connector and another topic.prefix", listed(findings.colliding))),
             ("generated", warning("events lack these generated columns: add them to column.exclude.list, or, from PostgreSQL 18 on, set the publication's publish_generated_columns=stored", listed(unsent))),
@@ -389,8 +391,8 @@ impl Inventory {
         let (publication, tables) =
             (catalog.publication().await?.ok_or_else(dropped)?, Hierarchy::read(&catalog.session).await?);
         let prefix = catalog.context.config.text("topic.prefix");
-        let idle_exclusions = catalog.check_exclusions(&tables).await?;
-        let mut findings = Findings { idle_exclusions, ..Findings::default() };
+        inventory.unmatched_exclusions = catalog.check_exclusions(&tables).await?;
+        let mut findings = Findings::default();
         inventory.excluded = {
             let mut exclusions = catalog.exclusions.lock();
             for table in tables.0.values() {

@@ -169,6 +169,28 @@ pub(super) fn server(config: &Config) -> Result<Server> {
 const BEFORE: &str = "(?i)^(?:";
 const AFTER: &str = ")$";
 
+/// An item of an exclude list.
+pub(super) struct ExcludeItem {
+    /// `schema`, `table` or `column`.
+    list: &'static str,
+    pattern: String,
+}
+
+impl ExcludeItem {
+    /// Its text in lower case, unless it is a pattern for several names or is in parentheses.
+    pub(super) fn plain_name(&self) -> Option<String> {
+        let name =
+            self.pattern.trim_start_matches('^').trim_end_matches('$').replace(r"\.", ".").to_lowercase();
+        name.chars().all(|c| c.is_alphanumeric() || "._- \"".contains(c)).then_some(name)
+    }
+}
+
+impl std::fmt::Display for ExcludeItem {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{} ({}.exclude.list)", self.pattern, self.list)
+    }
+}
+
 /// The include and exclude lists of schemas, tables and columns. As in Debezium, case does not matter.
 pub(super) struct Filters(Vec<[Vec<Regex>; 2]>);
 
@@ -220,7 +242,7 @@ impl Filters {
 
     /// Returns the items of the exclude lists that match none of `paths`, which are those of all schemas, tables and
     /// columns. Fails if an item only lacks its schema or table, and what it names would be published.
-    pub(super) fn check_exclusions(&self, paths: &[Vec<&str>]) -> Result<Vec<String>, String> {
+    pub(super) fn check_exclusions(&self, paths: &[Vec<&str>]) -> Result<Vec<ExcludeItem>, String> {
         let mut unmatched = Vec::new();
         for (level, [_, exclude]) in self.0.iter().enumerate() {
             let list = LISTS[level];
@@ -239,7 +261,7 @@ impl Filters {
                         "{item} in {list}.exclude.list is not a full name, so it excludes nothing: write {name}"
                     ));
                 }
-                unmatched.push(format!("{item} ({list}.exclude.list)"));
+                unmatched.push(ExcludeItem { list, pattern: item.into() });
             }
         }
         Ok(unmatched)
@@ -264,7 +286,9 @@ mod tests {
 
     fn check_list(list: &'static str, items: &'static str) -> Result<Vec<String>, String> {
         let filters = Filters::new(&[(list, items)].into_iter().collect()).unwrap();
-        filters.check_exclusions(&[vec!["s"], vec!["s", "users"], vec!["s", "users", "email"]])
+        let unmatched =
+            filters.check_exclusions(&[vec!["s"], vec!["s", "users"], vec!["s", "users", "email"]])?;
+        Ok(unmatched.iter().map(ToString::to_string).collect())
     }
 
     #[test]

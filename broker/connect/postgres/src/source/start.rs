@@ -11,6 +11,7 @@ use super::{
     Capture, INVENTORY_EVERY, PostgresSource,
     catalog::Catalog,
     events::Events,
+    hierarchy::Node,
     inventory::{Inventory, UNWRITABLE},
     link::Link,
     position::{Checkpoint, Loss, Position, Stored},
@@ -20,6 +21,7 @@ use super::{
     standby::Standby,
     state::{Notice, Request},
     stream::Stream,
+    table::topic_of,
     tracker::{Stage, Tracker},
 };
 use crate::replication::{Replication, Wire};
@@ -55,14 +57,36 @@ async fn open<E: Env>(env: E, context: &Context) -> Result<PostgresSource<E>> {
     })
 }
 
+/// Fails if an exclude list names something that does not exist. The name may be misspelled, or the data may have another by now.
+fn require_excluded_names(catalog: &Catalog, inventory: &Inventory) -> Result<()> {
+    let exclusions = catalog.exclusions.lock();
+    let is_missing = |name: String| {
+        let schema = name.split('.').next().unwrap_or_default();
+        let is_system = schema.starts_with("pg_") || schema == "information_schema";
+        !is_system && !exclusions.follows(&name, |oid| inventory.tables.0.contains_key(&oid))
+    };
+    let missing =
+        inventory.unmatched_exclusions.iter().filter(|item| item.plain_name().is_some_and(is_missing));
+    let Some(items) = crate::listed(missing.map(ToString::to_string)) else { return Ok(()) };
+    Err(format!(
+        "these excluded names match no table or column, so their data may be published under other names: {items}. Write the \
+         present names, or put a name in parentheses if it need not exist"
+    )
+    .into())
+}
+
 /// Prepares the publication, the tables and the slot. Returns the stream's position, and the slot's.
 async fn prepare(
     capture: &mut Capture,
     stored: &Stored,
     slot: Option<Slot>,
     loss: Option<&Loss>,
+    is_other_server: bool,
 ) -> Result<(Position, u64)> {
     let Capture { link, catalog, tracker, .. } = capture;
+    if is_other_server {
+        catalog.exclusions.lock().forget_oids();
+    }
     let is_new_publication = catalog.ensure_publication().await?;
     let confirmed = slot.map_or(0, |slot| slot.confirmed);
     let (stage, position) = match stored {
@@ -80,10 +104,13 @@ async fn prepare(
     if let Some(why) = inventory.excluded_keys.values().next().filter(|_| !matches!(stage, Stage::Running)) {
         return Err(why.clone().into());
     }
-    if matches!(stage, Stage::Fresh) {
-        let tables =
-            inventory.topics.keys().flat_map(|oid| inventory.tables.ancestry(&inventory.tables.0[oid]));
-        catalog.require_excluded_columns(&Vec::from_iter(tables)).await?;
+    // Renames are followed by oid, and the load of a dump changes every oid.
+    let prefix = catalog.context.config.text("topic.prefix");
+    let has_kept_oid =
+        |table: &Node| tracker.owner(&topic_of(prefix, &table.schema, &table.name)) == Some(table.oid);
+    let may_be_dump = loss.is_some() && (is_other_server || !inventory.tables.0.values().any(has_kept_oid));
+    if matches!(stage, Stage::Fresh) || may_be_dump {
+        require_excluded_names(catalog, &inventory)?;
     }
     // Later on, one table must not stop the others, whose slot would fill the server's disk.
     let is_named =
@@ -160,7 +187,8 @@ pub(super) async fn start<E: Env>(env: E, context: Context) -> Result<PostgresSo
         .iter()
         .filter(|(_, request)| request.dismiss)
         .for_each(|(_, request)| capture.tracker.apply(request));
-    let (mut position, confirmed) = prepare(capture, &stored, slot, loss.as_ref()).await?;
+    let is_other_server = checkpoint.system_id.as_ref().is_some_and(|id| *id != server.system_id);
+    let (mut position, confirmed) = prepare(capture, &stored, slot, loss.as_ref(), is_other_server).await?;
     let publication = Some(config.text("publication.name").to_owned());
     if checkpoint.publication.as_ref().is_some_and(|earlier| Some(earlier) != publication.as_ref()) {
         // Another publication sends other transactions.
