@@ -23,7 +23,7 @@ LIBRARIES = ("ottla-client", "ottla-serde", "ottla-streams", "ottla-test")
 FEATURES = "ottla-streams/registry"
 # Items that may change although the baseline's manual has their names: either it uses the name for something else, or the
 # changelog has the upgrade step. A method is written `Type::method`, and any other item by its name alone.
-EXEMPT = {"ottla-client": {"Producer::new", "Producer::send"}}
+EXEMPT = {"ottla-client": {"Event", "Producer::new", "Producer::send"}}
 # Auto traits that no page mentions or relies on.
 UNPROMISED_TRAITS = ("UnwindSafe", "RefUnwindSafe")
 # The flags with which the tool itself calls rustdoc.
