@@ -1,7 +1,7 @@
 //! Small simulations: one log directory, or the replicas of one partition, in real broker processes.
 //!
 //! One client runs a short script and repeats each request until it has a definite response, so the model of the logs is exact.
-//! A [`History`] adds faults at numbered steps of the brokers. `docs/internals/simulator.md` lists the operations and checks.
+//! A [`History`] adds faults at numbered steps of the brokers. `docs/internals/simulator.md` describes the steps and checks.
 
 mod checks;
 mod expected;

@@ -127,7 +127,7 @@ enum Command {
     Link(link::LinkArguments),
     /// Copies topics between any Kafka clusters, in place of MirrorMaker 2.
     Mirror(mirror::MirrorArguments),
-    /// Runs connectors for PostgreSQL, files and HTTP in place of Kafka Connect, or manages them.
+    /// Runs connectors for PostgreSQL, S3, files and HTTP in place of Kafka Connect, or manages them.
     Connect(connectors::ConnectArguments),
     /// Serves the web console for any Kafka cluster.
     Console(console::standalone::ConsoleArguments),

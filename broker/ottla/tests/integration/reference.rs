@@ -131,7 +131,8 @@ fn describe(words: &[&str], shown: &mut BTreeSet<(&str, &str)>, page: &mut Strin
     let mut is_shared = false;
     let own = usage.lines().filter(|line| !line.trim().is_empty()).filter(|line| {
         if !line.starts_with("        ") {
-            let flag = line.split_whitespace().find(|word| word.starts_with("--")).unwrap_or_default();
+            let flag =
+                line.split_whitespace().take(2).find(|word| word.starts_with("--")).unwrap_or_default();
             let of_group =
                 GROUP_OPTIONS.into_iter().find(|option| words.len() > 1 && *option == (words[0], flag));
             is_shared = !words.is_empty() && SHARED_OPTIONS.contains(&flag)
@@ -194,7 +195,8 @@ fn metrics() {
     };
     let rows: BTreeSet<String> = served.split("# HELP ").filter_map(row).collect();
     let head = "# Metrics\n\nWhat a broker serves at `/metrics` once it has a topic, a group, a queue, a link and an object store. Names that start with `kafka_` are those \
-                that\nKafka's dashboards query. [Monitoring](../operations/monitoring.md) says which to watch.\n\n\
+                that\nKafka's dashboards query. [Monitoring](../operations/monitoring.md) says which to watch. Some appear only\n\
+                when they apply: `ottla_condition`, `ottla_refused_total` and `ottla_tls_certificate_expiry_days`.\n\n\
                 | metric | type | labels | description |\n|---|---|---|---|\n";
     assert_generated("metrics.md", &(head.to_owned() + &String::from_iter(rows)));
 }

@@ -164,7 +164,7 @@ fn write_counts<E: Env>(broker: &Broker<E>, out: &mut String) {
     #[rustfmt::skip]
     let counters = [
         ("ottla_leader_elections_total", "Partition leader changes", &c.elections),
-        ("kafka_controller_controllerstats_uncleanleaderelections_total", "Unclean ones", &c.unclean_elections),
+        ("kafka_controller_controllerstats_uncleanleaderelections_total", "Unclean leader elections", &c.unclean_elections),
         ("kafka_server_replicamanager_isrshrinks_total", "Times that an in-sync replica set shrank", &c.in_sync_shrinks),
         ("kafka_server_replicamanager_isrexpands_total", "Times that an in-sync replica set expanded", &c.in_sync_expands),
         ("kafka_server_raftchannelmetrics_request_total", "Requests to this controller", &c.requests),
@@ -373,7 +373,7 @@ fn write_cluster<E: Env>(broker: &Broker<E>, out: &mut String) {
     }
     let mut topics = Family::gauge("kafka_topic_partitions", "Partitions of the topic");
     image.topics().for_each(|topic| topics.add(&label("topic", topic.name.as_str()), topic.partitions.len()));
-    for family in [gauge("kafka_brokers", "1 for each registered, unfenced broker", count), brokers, topics] {
+    for family in [gauge("kafka_brokers", "Registered, unfenced brokers", count), brokers, topics] {
         family.write(out);
     }
 }

@@ -461,8 +461,8 @@ pub(in crate::config) const KAFKA: &[Key] = &[
         .effect(Compaction, "The maximum rate at which compaction reads; by default there is no limit. Values below 65536 count \
             as 65536."),
     row("log.cleaner.max.compaction.lag.ms", Long, Some("9223372036854775807"), AtLeast(1), true)
-        .effect(Compaction, "A partition with uncompacted records older than this is compacted whatever its dirty ratio. It takes \
-            effect only once a later write has rolled their segment."),
+        .effect(Compaction, "A partition with uncompacted records older than this is compacted whatever its dirty ratio. An idle \
+            partition rolls its segment for that."),
     row("log.cleaner.min.cleanable.ratio", Double, Some("0.5"), Between(0, 1), true)
         .effect(Compaction, "A partition is compacted when more than this share of its compactable bytes has never been \
             compacted. A lower value saves disk space and costs more I/O."),

@@ -114,8 +114,8 @@ pub(in crate::config) const KAFKA: &[Key] = &[
         .effect(Tiering, "Allows `remote.storage.enable` to be switched off, which deletes the records that are only in the \
             object store."),
     topic("remote.storage.enable", Boolean, "false", Any, &[])
-        .effect(Tiering, "Whether the topic's closed segments are uploaded to the object store. Compacted, internal and \
-            linked topics cannot be tiered."),
+        .effect(Tiering, "Whether the topic's closed segments are uploaded to the object store. Compacted and internal \
+            topics cannot be tiered."),
     topic("retention.bytes", Long, "-1", Any, &["log.retention.bytes"])
         .effect(Retention, "Under the `delete` policy, the oldest segments of each partition are deleted as long as this much \
             data remains. -1 means no size limit."),
