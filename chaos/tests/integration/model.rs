@@ -37,6 +37,21 @@ fn its_output_replays() {
     }
 }
 
+/// A new leader has not read the key of the skipped record, so it acquires that key's next record at once, and sends it later.
+#[test]
+fn a_delivery_that_waits_for_its_write_keeps_the_key_order() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let schedule = "model: queue
+bounds: members=1 records=6 dead_letters=0 keys=3 blocks=1
+  1. member a fetches all records
+  2. member a acknowledges offsets 2 to 2 with Reject
+  3. the leader changes just after its write is stored
+  4. an operator skips offset 2
+  5. member a fetches all records";
+    fs::write(&file, schedule).unwrap();
+    assert!(model(&format!("--replay {}", file.path().display()), 0).contains("it gets offsets 5 to 5"));
+}
+
 #[test]
 fn bad_input_is_refused_with_the_remedy() {
     for (words, remedy) in [

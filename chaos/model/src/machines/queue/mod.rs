@@ -179,9 +179,9 @@ impl Queue {
         })
     }
 
-    /// The first of them that is not durably finished.
-    fn awaited_by(&self, at: usize) -> Option<usize> {
-        let is_unfinished = |record: &Entry| record.state != Durable::Finished || record.write.is_some();
+    /// The first of them that is not durably finished, even when the writes up to `stored` are stored.
+    fn awaited_by(&self, at: usize, stored: Option<WriteId>) -> Option<usize> {
+        let is_unfinished = |record: &Entry| record.state != Durable::Finished || stored < record.write;
         self.predecessors(at).find(|before| is_unfinished(&self.records[*before]))
     }
 
@@ -256,11 +256,13 @@ impl Queue {
             acquired = self.partition.acquire(now, &fetch, FetchRules::default(), &mut read);
         }
         let is_available =
-            |at: &usize| self.records[*at].next_delivery().is_some() && self.awaited_by(*at).is_none();
+            |at: &usize| self.records[*at].next_delivery().is_some() && self.awaited_by(*at, None).is_none();
         if let Some(at) = (0..self.records.len()).find(is_available) {
             let is_served = acquired.first().is_some_and(|range| range.first <= offset(at));
             check!(is_served, "STUCK", "offset {at} is available, and the fetch passes it over");
         }
+        // The broker holds the response back until this write is stored.
+        let stored = self.partition.write_before_delivery();
         for range in acquired {
             notes.log_effect(format_args!(
                 "it gets offsets {} to {} as delivery {}",
@@ -268,7 +270,7 @@ impl Queue {
             ));
             notes.reach_if(1 < range.delivery_count, REDELIVERED);
             for at in range.first.0 as usize..=range.last.0 as usize {
-                if let Some(before) = self.awaited_by(at) {
+                if let Some(before) = self.awaited_by(at, stored) {
                     return Err(Halt::Violation(format!(
                         "KEY ORDER: offset {at} is delivered before offset {before}, which has its key, is durably finished"
                     )));
