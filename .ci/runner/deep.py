@@ -106,7 +106,9 @@ SUITES = [
         needs=(*RELEASE, "build-references"),
     ),
     computing("container", "The Dockerfile and Compose's volumes, with buildah", ".ci/launch container", ("programs",)),
-    computing("publishing", "The crates, the workflows, release.py and `cargo install --git`", ".ci/launch publishing", BOTH),
+    computing("publishing-bundle", "The workflows and release.py", ".ci/launch publishing --only 'workflows|bundle'", BOTH),
+    computing("publishing-crates", "Each crate builds from its package", ".ci/launch publishing --only crates", BOTH),
+    computing("publishing-git", "`cargo install` from a git URL", ".ci/launch publishing --only git", BOTH),
     computing("platforms-darwin", "The code compiles for macOS", ".ci/launch platforms --only darwin", ("programs",)),
     computing("platforms-arm64", "A build for arm64 runs under QEMU", ".ci/launch platforms --only arm64", ("programs",)),
     Step(
